@@ -9,6 +9,7 @@ mod client;
 mod cluster;
 mod history;
 mod nemeses;
+mod readiness;
 mod report;
 mod resources;
 mod run;
@@ -16,6 +17,7 @@ mod sandbox;
 mod scenarios;
 mod stalls;
 mod system;
+mod thaw;
 mod workloads;
 
 use std::{

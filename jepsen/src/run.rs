@@ -14,7 +14,7 @@ use crate::{
     client::{Failure, Reply, Request},
     cluster::Cluster,
     history::{Fault, Function, Host, Recorder, Status, Value, name},
-    nemeses, resources,
+    nemeses, readiness, resources,
     sandbox::Job,
     stalls,
     system::retry,
@@ -114,6 +114,10 @@ impl Plan {
         self.faults.contains(&Fault::LoseAllDisks)
     }
 
+    pub(crate) fn freezes_disks(&self) -> bool {
+        self.faults.iter().any(|fault| fault.freezes_disk())
+    }
+
     pub(crate) fn is_static(&self, host: Host) -> bool {
         self.trade_off == Some(TradeOff::Static) && host == *self.hosts().end()
     }
@@ -150,6 +154,7 @@ pub(crate) async fn run(job: &Job, cluster: &Cluster<'_>) -> Result<()> {
     tokio::select! {
         never = stalls::record(&run.recorder) => match never {},
         never = stalls::record_overloads(&run.recorder) => match never {},
+        never = readiness::record(&run) => match never {},
         never = resources::record(&run) => match never {},
         outcome = Box::pin(run_to_end(&run)) => outcome,
     }

@@ -21,7 +21,7 @@ use tokio::{
     sync::oneshot,
 };
 
-use crate::{cluster, history::Fault, run::Plan, scenarios::Scenario, system};
+use crate::{cluster, history::Fault, run::Plan, scenarios::Scenario, system, thaw};
 
 const UNSHARE: [&str; 5] = ["--net", "--mount", "--pid", "--kill-child", "--mount-proc"];
 
@@ -60,6 +60,8 @@ pub(crate) fn check_requirements(scenario: &Scenario, namespaces: bool) -> Resul
     for (needed, program, package) in [
         (namespaces, "ip", "iproute2"),
         (namespaces, "nft", "nftables"),
+        (has(Fault::NarrowWriter), "tc", "iproute2"),
+        (has(Fault::FreezeAll), "fsfreeze", "util-linux"),
         (disks, "mkfs.ext4", "e2fsprogs"),
         (disks, "xfs_io", "xfsprogs"),
         (has(Fault::FsyncError), "strace", "strace"),
@@ -126,6 +128,10 @@ impl Supervisor {
             scratch: scratch.path().to_str().context("--out must be UTF-8")?.to_owned(),
             supervisor_namespaces: own_namespaces()?,
         };
+        let mut guard = None;
+        if job.plan.freezes_disks() {
+            guard = Some(thaw::Guard::start(&job.scratch).await?);
+        }
         command.arg("worker").arg(serde_json::to_string(&job)?);
         let mut worker = command.stdin(Stdio::piped()).process_group(0).spawn()?;
         let (stdin, group) = (worker.stdin.take(), system::pid(&worker));
@@ -140,6 +146,9 @@ impl Supervisor {
         if let (None, Some(group)) = (status.code(), group) {
             // A signal ended the worker before it could stop its nodes.
             let _ = kill_process_group(group, Signal::KILL);
+        }
+        if let Some(guard) = guard {
+            guard.finish().await?;
         }
         scratch.close().context("cannot delete the nodes' data")?;
         ensure!(!interrupted, Interrupted);
@@ -156,6 +165,7 @@ pub(crate) async fn work(job: &str) -> Result<()> {
         let shared = own_namespaces()?.iter().any(|own| job.supervisor_namespaces.contains(own));
         ensure!(!shared && std::process::id() == 1, "the worker must have its own namespaces");
     }
+    let armed = if job.plan.freezes_disks() { Some(thaw::arm(&job.scratch).await?) } else { None };
     if job.plan.faults.contains(&Fault::ClockJump) && job.plan.namespaces {
         // libfaketime leaves files in /dev/shm when its process is killed.
         system::run("mount", &["-t", "tmpfs", "tmpfs", "/dev/shm"]).await?;
@@ -170,6 +180,8 @@ pub(crate) async fn work(job: &str) -> Result<()> {
         outcome = Box::pin(crate::run::run(&job, &cluster)) => outcome,
         _ = on_close => Ok(()),
     };
+    // A node on a frozen disk cannot exit.
+    drop(armed);
     for node in &cluster.nodes {
         node.stop(Signal::KILL).await?;
     }

@@ -37,6 +37,16 @@ pub(crate) const SCENARIOS: &[Scenario] = &[
     Scenario::new("delay", "20 to 150 ms of delay in each direction", &[&[Delay]]),
     Scenario::new("packet-loss", "10 to 40% packet loss", &[&[PacketLoss]]),
     Scenario::new(
+        "black-hole",
+        "Packets of over 1,400 bytes towards a writer or a replica vanish",
+        &[&[BlackHoleWriter], &[BlackHoleReplica]],
+    ),
+    Scenario::new(
+        "narrow-link",
+        "A writer or a replica with a backlog receives 64 to 256 kbit/s",
+        &[&[NarrowWriter], &[NarrowReplica]],
+    ),
+    Scenario::new(
         "ordinary-work",
         "Administrators work and change each other, during a partition or a delay",
         &[&[DropHalves], &[Delay]],
@@ -77,6 +87,11 @@ pub(crate) const SCENARIOS: &[Scenario] = &[
         &[&[DropHalves, PowerLossOne], &[PowerLossAll]],
     ),
     Scenario::new("full-disk", "A writer's disk fills up", &[&[FullDisk]]),
+    Scenario::new(
+        "frozen-disk",
+        "The disk of the leader, a writer or a replica hangs, or all disks do so briefly",
+        &[&[FreezeLeader], &[FreezeWriter], &[FreezeReplica], &[FreezeAll]],
+    ),
     Scenario::new("fsync-errors", "fsync fails, then the node loses power", &[&[FsyncError]]),
     Scenario::new("bit-flips", "A node restarts with a flipped bit in its store", &[&[BitFlip]]),
     Scenario::new("disk-loss", "A node restarts with an empty disk", &[&[DiskLoss]]),
@@ -199,6 +214,10 @@ const MIXED: &[&[Fault]] = &[
     &[IsolateReplica, ClockJump],
     &[Delay, Pause],
     &[PacketLoss],
+    &[BlackHoleWriter],
+    &[BlackHoleReplica],
+    &[NarrowWriter],
+    &[NarrowReplica],
     &[KillLeader],
     &[PauseLeader],
     &[KillMajority],
@@ -206,6 +225,10 @@ const MIXED: &[&[Fault]] = &[
     &[KillAll],
     &[PowerLossAll],
     &[FullDisk],
+    &[FreezeLeader],
+    &[FreezeWriter],
+    &[FreezeReplica],
+    &[FreezeAll],
     &[FsyncError],
     &[BitFlip],
     &[DiskLoss],
@@ -229,8 +252,11 @@ impl Scenario {
     }
 
     pub(crate) fn needs_root(&self) -> bool {
-        self.faults()
-            .any(|fault| fault.needs_loop_device() || matches!(fault, PacketLoss | ClockJump))
+        self.faults().any(|fault| {
+            fault.needs_loop_device()
+                || fault.clogs_link()
+                || matches!(fault, PacketLoss | ClockJump)
+        })
     }
 
     const fn new(

@@ -4,6 +4,7 @@
 //! operation may or may not have happened. A checker that found no case to examine says `unknown`.
 
 mod access;
+mod age;
 mod archive;
 mod availability;
 mod control;
@@ -14,6 +15,7 @@ mod grants;
 mod linearizability;
 mod liveness;
 mod models;
+mod readiness;
 mod removals;
 pub(crate) mod rule;
 mod state;
@@ -27,7 +29,8 @@ use std::{collections::BTreeMap, fmt, process::ExitCode};
 pub(crate) use self::{
     availability::{LAPSE_MS_MAX, judge_checks},
     excuse::Excuse,
-    liveness::{OPS_PER_FAULT_MIN, SUCCESSES_PER_FAULT_MIN},
+    liveness::{OPS_PER_FAULT_MIN, SUCCESSES_PER_FAULT_MIN, catch_up_ms_max},
+    readiness::LEAVES_WITHIN_MS,
 };
 use crate::history::{Fault, History, Op};
 
@@ -59,9 +62,12 @@ const CHECKERS: &[Checker] = &[
     checker("grants", "No node allows after a grant's end", grants::grants),
     checker("feed", "A consumer sees every change, and causes first", feed::feed),
     checker("freshness", "A cut-off node stops answering in time", access::freshness),
+    checker("age", "A node that allows revoked access reports its age", age::age),
     checker("names", "A confirmed name has one owner", control::names),
     checker("linearizable", "Changes through Raft are linearizable", control::linearizable),
     checker("availability", "A node that may serve does serve", availability::availability),
+    checker("readiness", "A ready node answers, and a stalled one refuses", readiness::readiness),
+    checker("progress", "A node behind a narrow link catches up", liveness::progress),
     checker("recovery", "The cluster recovers from every fault", liveness::recovery),
     checker("coverage", "The faults took effect under load", liveness::coverage),
 ];
@@ -78,6 +84,8 @@ pub(crate) fn check(history: &History) -> Vec<(&'static Checker, Verdict<'_>)> {
         "archive" => history.plan.has_archive(),
         _ if history.plan.has_archive() => false,
         "freshness" => history.plan.freshness.limit_ms().is_some(),
+        "readiness" => !history.readiness.is_empty(),
+        "progress" => history.plan.faults.contains(&Fault::NarrowWriter),
         "grants" => history.plan.has_grants,
         "feed" => history.plan.has_feed,
         "decisions" => history.plan.has_decisions,
@@ -96,7 +104,11 @@ pub(crate) fn check(history: &History) -> Vec<(&'static Checker, Verdict<'_>)> {
         .iter()
         .any(|fault| history.plan.faults.contains(fault));
     let mut verdicts: Vec<_> = applicable.map(run).collect();
-    verdicts.retain(|(it, verdict)| it.name != "freshness" || plans_expiry || verdict.examined > 0);
+    verdicts.retain(|(checker, verdict)| match checker.name {
+        "freshness" => plans_expiry || verdict.examined > 0,
+        "age" => age::has_cases(history) || verdict.examined > 0,
+        _ => true,
+    });
     verdicts
 }
 

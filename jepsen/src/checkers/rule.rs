@@ -77,8 +77,8 @@ fn certainly_renews(history: &History, host: Host, start: u64, end: u64) -> bool
         !history.windows.iter().filter(|window| window.overlaps(since, end)).any(|window| {
             let has_end = window.nodes.contains(&writer) || window.nodes.contains(&host);
             window.cuts(host, writer)
-                || window.fault == Fault::PacketLoss
-                || window.fault.stops_target() && has_end
+                || matches!(window.fault, Fault::PacketLoss | Fault::FreezeAll)
+                || (window.fault.stops_target() || window.fault.clogs_link()) && has_end
         })
     };
     let counts = |writer: Host| {

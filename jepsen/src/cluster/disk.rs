@@ -6,8 +6,9 @@
 use std::{fs, io::Write as _, os::unix::fs::MetadataExt as _, path::Path};
 
 use anyhow::{Result, ensure};
+use tokio::process::Command;
 
-use crate::system::run;
+use crate::{system::run, thaw};
 
 /// The image is sparse, so it occupies only the space that the node writes.
 const IMAGE_BYTES: u64 = 4 << 30;
@@ -60,6 +61,22 @@ impl Disk {
         let survived = fs::read(&canary).is_ok_and(|bytes| bytes == b"never synced");
         let _ = fs::remove_file(canary);
         Ok(!survived)
+    }
+
+    /// Makes every write to the file system wait. The mark tells the guard to thaw it.
+    pub(crate) async fn freeze(&self, scratch: &str) -> Result<()> {
+        self.verify_mount()?;
+        fs::write(self.beside("frozen"), "")?;
+        let mut command = Command::new("fsfreeze");
+        command.args(["--freeze", &self.root]).stdin(thaw::delay(scratch)?);
+        ensure!(command.status().await?.success(), "cannot freeze {:?}", self.root);
+        Ok(())
+    }
+
+    pub(crate) async fn thaw(&self) -> Result<()> {
+        self.verify_mount()?;
+        run("fsfreeze", &["--unfreeze", &self.root]).await?;
+        Ok(fs::remove_file(self.beside("frozen"))?)
     }
 
     pub(crate) async fn fill(&self) -> Result<()> {

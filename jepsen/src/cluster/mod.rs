@@ -148,6 +148,10 @@ impl<'a> Cluster<'a> {
         Ok(serde_json::from_str(&printed.context("the restore did not end")??)?)
     }
 
+    pub(crate) async fn freeze(&self, host: Host) -> Result<()> {
+        self.node(host).disk.freeze(&self.job.scratch).await
+    }
+
     pub(crate) fn log(&self, host: Host) -> Result<String> {
         Ok(fs::read_to_string(self.job.out.join(format!("n{host}.log")))?)
     }
@@ -306,12 +310,17 @@ impl<'a> Cluster<'a> {
 
     /// The id of the member on `host`, according to the node on `via`.
     pub(crate) async fn member_id(&self, via: Host, host: Host) -> Result<Option<u64>> {
+        Ok(self.member(via, host).await?.and_then(|node| node["node"].as_u64()))
+    }
+
+    /// That member's entry in `writ status`.
+    pub(crate) async fn member(&self, via: Host, host: Host) -> Result<Option<serde_json::Value>> {
         let status = self.operate(via, &["status", "-o", "json"]).await?;
         let status: serde_json::Value = serde_json::from_str(&status)?;
         let (mut members, region) =
             (status["nodes"].as_array().into_iter().flatten(), format!("n{host}"));
         let member = members.find(|node| node["region"] == region && node["state"] != "removed");
-        Ok(member.and_then(|node| node["node"].as_u64()))
+        Ok(member.cloned())
     }
 
     /// Runs an operator command against one node.

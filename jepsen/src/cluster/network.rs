@@ -5,7 +5,7 @@
 //! firewall or the scenario needs delay.
 
 use std::{
-    cell::RefCell,
+    cell::{Cell, RefCell},
     collections::BTreeMap,
     ffi::OsStr,
     net::{IpAddr, SocketAddr},
@@ -23,6 +23,9 @@ use crate::{
     system,
 };
 
+/// A narrow link drops the packets that would wait for longer than this `latency`.
+const BUCKET: &str = "burst 4kb latency 400ms";
+
 /// The damaged links, by sender and receiver.
 pub(crate) type Links = BTreeMap<(Host, Host), Damage>;
 
@@ -32,6 +35,10 @@ pub(crate) enum Damage {
     Reset,
     LossPercent(u8),
     Delay(Duration),
+    /// Drops each larger packet, and sends no ICMP message.
+    DropOverBytes(u16),
+    /// All such links end at one host, and share this bandwidth.
+    KbitPerS(u64),
 }
 
 #[derive(Clone, Copy)]
@@ -64,6 +71,11 @@ impl Subnet {
         self.address(100 + host, 7901)
     }
 
+    /// The addresses from which a host's traffic reaches another node.
+    fn sources(self, host: Host) -> [IpAddr; 2] {
+        [self.grpc(host).ip(), self.proxy(host).ip()]
+    }
+
     fn address(self, last: u8, port: u16) -> SocketAddr {
         let [a, b, c] = self.0;
         ([a, b, c, last], port).into()
@@ -79,6 +91,8 @@ pub(crate) struct Network {
     listeners: RefCell<BTreeMap<Host, JoinSet<()>>>,
     /// The advertised port of each host that has moved.
     moved: RefCell<BTreeMap<Host, u16>>,
+    /// The host behind the narrow link.
+    narrowed: Cell<Option<Host>>,
 }
 
 impl Network {
@@ -91,6 +105,7 @@ impl Network {
             proxy: Arc::default(),
             listeners: RefCell::default(),
             moved: RefCell::default(),
+            narrowed: Cell::default(),
         };
         if job.plan.namespaces {
             let address = subnet.harness();
@@ -153,6 +168,7 @@ impl Network {
 
     /// Damages these links and repairs all others.
     pub(crate) async fn set(&self, mut links: Links) -> Result<()> {
+        self.shape(&links).await?;
         let firewalls = self.namespaces.keys().map(async |host| {
             system::output(self.command(*host, "nft").arg(self.rules(*host, &links))).await
         });
@@ -165,6 +181,11 @@ impl Network {
 
     /// Whether the damage has affected any traffic since the last `set`.
     pub(crate) async fn was_hit(&self) -> bool {
+        if let Some(host) = self.narrowed.get() {
+            let queue = tc(&format!("-s qdisc show dev n{host} parent 1:1")).await;
+            let queue = queue.unwrap_or_default();
+            return queue.split("overlimits ").skip(1).any(|count| !count.starts_with('0'));
+        }
         for host in self.namespaces.keys() {
             let rules = system::output(self.command(*host, "nft").arg("list table faults")).await;
             let rules = rules.unwrap_or_default();
@@ -186,6 +207,28 @@ impl Network {
         Ok(())
     }
 
+    /// Puts the narrow links through one token bucket, at the receiver's port of the bridge. The
+    /// clients' packets match no filter, and bypass it.
+    async fn shape(&self, links: &Links) -> Result<()> {
+        if let Some(host) = self.narrowed.take() {
+            tc(&format!("qdisc delete dev n{host} root")).await?;
+        }
+        for ((from, to), damage) in links {
+            let Damage::KbitPerS(rate) = damage else { continue };
+            let port = format!("add dev n{to}");
+            if self.narrowed.replace(Some(*to)).is_none() {
+                tc(&format!("qdisc {port} root handle 1: htb")).await?;
+                tc(&format!("class {port} parent 1: classid 1:1 htb rate 1gbit")).await?;
+                tc(&format!("qdisc {port} parent 1:1 tbf rate {rate}kbit {BUCKET}")).await?;
+            }
+            for source in self.subnet.sources(*from) {
+                let filter = format!("protocol ip u32 match ip src {source} flowid 1:1");
+                tc(&format!("filter {port} parent 1: {filter}")).await?;
+            }
+        }
+        Ok(())
+    }
+
     fn rules(&self, host: Host, links: &Links) -> String {
         let mut rules = "add table faults; flush table faults; \
                          add chain faults input { type filter hook input priority 0; }"
@@ -195,10 +238,11 @@ impl Network {
                 Damage::Drop => "counter drop".to_owned(),
                 Damage::Reset => "tcp flags & rst == 0 counter reject with tcp reset".to_owned(),
                 Damage::LossPercent(loss) => format!("numgen random mod 100 < {loss} counter drop"),
-                Damage::Delay(_) => continue,
+                Damage::DropOverBytes(bytes) => format!("meta length > {bytes} counter drop"),
+                Damage::Delay(_) | Damage::KbitPerS(_) => continue,
             };
-            for source in [self.subnet.grpc(*from), self.subnet.proxy(*from)] {
-                rules += &format!("; add rule faults input ip saddr {} {action}", source.ip());
+            for source in self.subnet.sources(*from) {
+                rules += &format!("; add rule faults input ip saddr {source} {action}");
             }
         }
         rules
@@ -207,7 +251,10 @@ impl Network {
     async fn add_namespace(&mut self, host: Host, file: String) -> Result<()> {
         std::fs::write(&file, "")?;
         system::run("unshare", &[&format!("--net={file}"), "true"]).await?;
-        let link = format!("link add n{host} up master switch type veth peer name eth0 netns");
+        // With segmentation offload, the firewall would see packets that no real link carries.
+        let link = format!(
+            "link add n{host} up gso_max_segs 1 master switch type veth peer name eth0 netns"
+        );
         system::output(Command::new("ip").args(link.split(' ')).arg(&file)).await?;
         self.namespaces.insert(host, file);
         let (own, proxy) = (self.subnet.grpc(host).ip(), self.subnet.proxy(host).ip());
@@ -220,6 +267,10 @@ impl Network {
     async fn ip(&self, host: Host, arguments: &str) -> Result<()> {
         system::output(self.command(host, "ip").args(arguments.split(' '))).await.map(drop)
     }
+}
+
+async fn tc(arguments: &str) -> Result<String> {
+    system::output(Command::new("tc").args(arguments.split(' '))).await
 }
 
 async fn listen(address: SocketAddr) -> Result<TcpListener> {

@@ -46,6 +46,16 @@ impl Node {
         self.pid().is_some()
     }
 
+    /// Whether a thread waits in the kernel where no signal reaches it, as on a frozen disk.
+    pub(crate) fn is_blocked(&self) -> bool {
+        let Some(pid) = self.pid() else { return false };
+        let threads = std::fs::read_dir(format!("/proc/{}/task", pid.as_raw_nonzero()));
+        threads.into_iter().flatten().flatten().any(|thread| {
+            let status = std::fs::read_to_string(thread.path().join("status"));
+            status.is_ok_and(|status| status.contains("State:\tD"))
+        })
+    }
+
     pub(crate) fn signal(&self, signal: Signal) {
         if let Some(pid) = self.pid() {
             let _ = kill_process(pid, signal);

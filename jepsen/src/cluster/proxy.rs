@@ -93,7 +93,10 @@ impl Proxy {
                     Some(Damage::Drop) => {
                         drop(links.wait_for(|links| !links.contains_key(&link)).await)
                     }
-                    Some(Damage::LossPercent(_)) | None => {}
+                    Some(
+                        Damage::LossPercent(_) | Damage::DropOverBytes(_) | Damage::KbitPerS(_),
+                    )
+                    | None => {}
                 }
                 output.write_all(&bytes).await?;
             }

@@ -119,6 +119,9 @@ pub(crate) enum Function {
     Get,
     /// Waits until every node has the writes that the writers have.
     Converge,
+    /// Waits until the node has a backlog that its link can carry in `duration_ms`. `result` is
+    /// false if the harness gave up.
+    CatchUp,
     /// Tests whether a node reports a digest mismatch, or has repaired one.
     Diverged,
     /// Lists all users in `keys`, with a digest of the account's contents in `text`.
@@ -150,6 +153,8 @@ pub(crate) enum Function {
     Overload,
     /// The host in `nodes` had the `resources`.
     Measure,
+    /// The `/readyz` of the host in `nodes` changed to `text` within the past `duration_ms`.
+    Readiness,
     /// The cluster did not recover, for the reason in `text`.
     Stuck,
     /// The run reached its end.
@@ -160,7 +165,7 @@ impl Function {
     /// Whether a call on `key` counts as load during a fault. Polls and standing checks go on even
     /// in an idle cluster.
     pub(crate) fn is_load(self, key: &str) -> bool {
-        !matches!(self, Self::Poll | Self::FinalPoll) && key != STANDING
+        !matches!(self, Self::Poll | Self::FinalPoll | Self::CatchUp) && key != STANDING
     }
 
     /// Whether a success shows that the node wrote. A `Withdraw` may have found nothing.

@@ -19,6 +19,10 @@ pub(crate) enum Fault {
     DropRegion,
     Delay,
     PacketLoss,
+    BlackHoleWriter,
+    BlackHoleReplica,
+    NarrowWriter,
+    NarrowReplica,
     KillOne,
     KillLeader,
     KillMajority,
@@ -32,6 +36,11 @@ pub(crate) enum Fault {
     PowerLossOne,
     PowerLossAll,
     FullDisk,
+    FreezeLeader,
+    FreezeWriter,
+    FreezeReplica,
+    /// Too short to count as a stall.
+    FreezeAll,
     FsyncError,
     BitFlip,
     DiskLoss,
@@ -73,12 +82,15 @@ impl Fault {
         match self {
             DropHalves | DropOne | DropRing | DropBridge | DropOneWay | ResetHalves | ResetOne
             | ResetRing | ResetBridge | IsolateReplica | DropLeader | DropRegion | Delay
-            | PacketLoss => Layer::Network,
+            | PacketLoss | BlackHoleWriter | BlackHoleReplica | NarrowWriter | NarrowReplica => {
+                Layer::Network
+            }
             KillOne | KillLeader | KillMajority | KillWriters | KillAll | Pause | PauseLeader
             | Restart | RestartReplica | StopAll | MoveOne | MoveAll => Layer::Process,
             ClockJump => Layer::Clock,
             PowerLossOne | PowerLossAll | FullDisk | FsyncError | BitFlip | DiskLoss
-            | StaleWriter | StaleReplica | LoseAllDisks => Layer::Disk,
+            | StaleWriter | StaleReplica | LoseAllDisks | FreezeLeader | FreezeWriter
+            | FreezeReplica | FreezeAll => Layer::Disk,
             AddNode | RemoveNode | RemoveLiveWriter | ReplaceWriter | EvictReplica => {
                 Layer::Membership
             }
@@ -90,6 +102,7 @@ impl Fault {
     /// Whether the target may refuse calls until the fault is healed.
     pub(crate) fn stops_target(self) -> bool {
         !matches!(self.layer(), Layer::Network | Layer::Clock | Layer::Keys | Layer::Backup)
+            && self != Self::FreezeAll
     }
 
     /// Whether the target certainly sends nothing while the fault is in force.
@@ -105,8 +118,19 @@ impl Fault {
         matches!(self, DropOne | DropOneWay | ResetOne | IsolateReplica | DropLeader | DropRegion)
     }
 
+    /// Whether the target keeps its connections, but transactions reach it slowly or never.
+    pub(crate) fn clogs_link(self) -> bool {
+        use Fault::*;
+        matches!(self, BlackHoleWriter | BlackHoleReplica | NarrowWriter | NarrowReplica)
+    }
+
+    pub(crate) fn freezes_disk(self) -> bool {
+        use Fault::*;
+        matches!(self, FreezeLeader | FreezeWriter | FreezeReplica | FreezeAll)
+    }
+
     pub(crate) fn aims_at_leader(self) -> bool {
-        matches!(self, Self::DropLeader | Self::KillLeader | Self::PauseLeader)
+        matches!(self, Self::DropLeader | Self::KillLeader | Self::PauseLeader | Self::FreezeLeader)
     }
 
     /// Whether the fault always lasts longer than a lease or a staleness limit.
@@ -126,5 +150,6 @@ impl Fault {
 
     pub(crate) fn needs_loop_device(self) -> bool {
         matches!(self, Self::PowerLossOne | Self::PowerLossAll | Self::FullDisk | Self::FsyncError)
+            || self.freezes_disk()
     }
 }

@@ -3,6 +3,7 @@
 mod access;
 mod event;
 mod fault;
+mod readiness;
 mod recorder;
 
 use std::{
@@ -19,6 +20,7 @@ pub(crate) use self::{
     access::{ALL_SESSIONS, ARCHIVED, Access},
     event::{Event, Function, Host, Process, Resources, STANDING, Status, Value, name},
     fault::{Fault, Layer},
+    readiness::{Period, READY, SILENT},
     recorder::Recorder,
 };
 use crate::run::Plan;
@@ -121,6 +123,8 @@ pub(crate) struct History {
     pub(crate) end: u64,
     /// Each measurement, with its host and time.
     pub(crate) resources: Vec<(Host, u64, Resources)>,
+    /// In order of their starts.
+    pub(crate) readiness: Vec<Period>,
     /// Each restart of a stranded replica, with its time.
     rejoins: Vec<(Host, u64)>,
     stalls: Vec<Range<u64>>,
@@ -235,6 +239,15 @@ impl History {
             (Function::Measure, ..) => {
                 self.resources
                     .extend(nodes.iter().zip(resources).map(|(host, it)| (*host, time, it)));
+            }
+            (Function::Readiness, ..) => {
+                for host in nodes {
+                    if let Some(last) = self.readiness.iter_mut().rfind(|it| it.host == host) {
+                        last.end = past.start.max(last.start);
+                    }
+                    let answer = text.clone();
+                    self.readiness.push(Period { host, answer, start: time, end: NEVER });
+                }
             }
             (Function::Stall, ..) => self.stalls.push(past),
             (Function::Overload, ..) => self.overloads.push(past),

@@ -11,8 +11,23 @@ use crate::{
     run::Plan,
 };
 
+const PACKET_BYTES_MAX: u16 = 1400;
+const KBIT_PER_S_MIN: u64 = 64;
+const KBIT_PER_S_MAX: u64 = 256;
+
 pub(super) enum Action {
     Network(Links),
+    /// The links lose large packets, and the writer `via` sends a large transaction.
+    BlackHole {
+        links: Links,
+        via: Host,
+    },
+    /// The links are down while the writer `via` takes a backlog, and then return narrow.
+    Narrow {
+        links: Links,
+        via: Host,
+        kbit_per_s: u64,
+    },
     Kill,
     Terminate,
     /// The target is killed, and starts again while the earlier faults of the step hold.
@@ -30,6 +45,7 @@ pub(super) enum Action {
     },
     PowerLoss,
     FullDisk,
+    Freeze,
     FsyncError,
     BitFlip {
         seed: u64,
@@ -53,6 +69,7 @@ pub(super) enum Action {
 
 /// Chooses the action and its targets. `order` is a permutation of the hosts that the faults of a
 /// step share, so the node that one fault isolates is the node that the next one removes.
+#[expect(clippy::too_many_lines, reason = "the table has a row for each fault")]
 pub(super) fn choose(
     fault: Fault,
     plan: &Plan,
@@ -87,6 +104,12 @@ pub(super) fn choose(
             split(order, Shape::All, Damage::Delay(Duration::from_millis(rng.u64(20..=150))))
         }
         Fault::PacketLoss => split(order, Shape::All, Damage::LossPercent(rng.u8(10..=40))),
+        Fault::BlackHoleWriter => black_hole(plan, writers[0], writers[1]),
+        Fault::BlackHoleReplica => black_hole(plan, replicas[0], writers[1]),
+        Fault::NarrowWriter => narrow(plan, writers[0], writers[1], KBIT_PER_S_MIN),
+        Fault::NarrowReplica => {
+            narrow(plan, replicas[0], writers[1], rng.u64(KBIT_PER_S_MIN..=KBIT_PER_S_MAX))
+        }
         Fault::KillOne | Fault::KillLeader => (Action::Kill, first),
         Fault::KillMajority => (Action::Kill, writers[..=writers.len() / 2].to_vec()),
         Fault::KillWriters => (Action::Kill, writers),
@@ -102,6 +125,9 @@ pub(super) fn choose(
         Fault::PowerLossOne => (Action::PowerLoss, writer),
         Fault::PowerLossAll => (Action::PowerLoss, all),
         Fault::FullDisk => (Action::FullDisk, writer),
+        Fault::FreezeLeader | Fault::FreezeWriter => (Action::Freeze, writer),
+        Fault::FreezeReplica => (Action::Freeze, vec![replicas[0]]),
+        Fault::FreezeAll => (Action::Freeze, all),
         Fault::FsyncError => (Action::FsyncError, first),
         Fault::BitFlip => (Action::BitFlip { seed: rng.u64(..) }, first),
         Fault::DiskLoss => (Action::DiskLoss, first),
@@ -127,10 +153,24 @@ pub(super) fn choose(
     }
 }
 
-/// Separates the targets from the other hosts, including the spare ones.
+fn black_hole(plan: &Plan, target: Host, via: Host) -> (Action, Vec<Host>) {
+    let links = links_of(plan, &[target], Shape::OneWay, Damage::DropOverBytes(PACKET_BYTES_MAX));
+    (Action::BlackHole { links, via }, vec![target])
+}
+
+fn narrow(plan: &Plan, target: Host, via: Host, kbit_per_s: u64) -> (Action, Vec<Host>) {
+    let links = links_of(plan, &[target], Shape::OneWay, Damage::KbitPerS(kbit_per_s));
+    (Action::Narrow { links, via, kbit_per_s }, vec![target])
+}
+
 fn cut_off(plan: &Plan, targets: Vec<Host>, shape: Shape, damage: Damage) -> (Action, Vec<Host>) {
+    (Action::Network(links_of(plan, &targets, shape, damage)), targets)
+}
+
+/// The links between the targets and the other hosts, including the spare ones.
+fn links_of(plan: &Plan, targets: &[Host], shape: Shape, damage: Damage) -> Links {
     let spares = if plan.faults.contains(&Fault::AddNode) { 2 } else { 0 };
     let mut hosts: Vec<Host> = (1..=plan.hosts().end() + spares).collect();
     hosts.sort_by_key(|host| !targets.contains(host));
-    (Action::Network(shape.links(&hosts, damage)), targets)
+    shape.links(&hosts, damage)
 }

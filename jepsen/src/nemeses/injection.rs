@@ -5,10 +5,20 @@ use std::time::Duration;
 use anyhow::{Result, ensure};
 use futures_util::future::try_join_all;
 use rustix::process::Signal;
-use tokio::{process::Child, time::timeout};
+use tokio::{
+    process::Child,
+    time::{Instant, sleep, timeout},
+};
 
-use super::{action::Action, disaster, operator, partition, rotation::Rotation, storage};
+use super::{
+    action::Action,
+    backlog::{Backlog, POLICY_BYTES},
+    disaster, operator, partition,
+    rotation::Rotation,
+    storage,
+};
 use crate::{
+    checkers::LEAVES_WITHIN_MS,
     client::Request,
     cluster::{
         Node, Role,
@@ -22,6 +32,14 @@ use crate::{
 
 /// The longest wait for evidence that a fault has an effect.
 const EVIDENCE_WITHIN: Duration = Duration::from_secs(30);
+/// A long freeze outlasts the time in which its node must leave rotation.
+const FREEZE: Duration = Duration::from_millis(LEAVES_WITHIN_MS + 5000);
+/// A short freeze that a slow machine has stretched beyond this comes too close to a stall.
+const SHORT_FREEZE_MAX: Duration = Duration::from_secs(7);
+/// A clogged link lasts until several streams have timed out and started again.
+const CLOG: Duration = Duration::from_secs(15);
+/// The time that a narrow link needs for its backlog, at its full bandwidth.
+const BACKLOG_MS: u64 = 12_000;
 
 pub(super) struct Injection<'a> {
     run: &'a Run<'a>,
@@ -29,7 +47,10 @@ pub(super) struct Injection<'a> {
     pub(super) targets: Vec<Host>,
     action: Action,
     detail: String,
+    began: Instant,
     took_effect: bool,
+    has_ended: bool,
+    backlog: Option<Backlog>,
     lost_unsynced_data: bool,
     earlier_alarms: usize,
     strace: Option<Child>,
@@ -51,7 +72,10 @@ impl<'a> Injection<'a> {
             targets,
             action,
             detail,
+            began: Instant::now(),
             took_effect: false,
+            has_ended: false,
+            backlog: None,
             lost_unsynced_data: false,
             earlier_alarms: 0,
             strace: None,
@@ -74,8 +98,31 @@ impl<'a> Injection<'a> {
         self.took_effect
     }
 
+    /// Returns when a fault that leaves its target running has lasted long enough to show.
+    pub(super) async fn outlast(&self) {
+        if let (Action::Narrow { kbit_per_s, .. }, Some(backlog)) = (&self.action, &self.backlog) {
+            tokio::join!(sleep(CLOG), backlog.await_at(self.run, self.targets[0], *kbit_per_s));
+        } else if self.fault.clogs_link() {
+            sleep(CLOG).await;
+        } else if self.fault.freezes_disk() && !self.has_ended {
+            sleep(FREEZE).await;
+        }
+    }
+
+    /// Ends a short freeze on time, without a wait for evidence.
+    pub(super) async fn end_after(&mut self, duration: Duration) -> Result<()> {
+        sleep(duration).await;
+        self.took_effect = self.has_effect().await && self.began.elapsed() < SHORT_FREEZE_MAX;
+        self.has_ended = true;
+        self.record(Function::Heal, Some(self.took_effect));
+        self.heal().await
+    }
+
     /// Ends the fault, and returns whether it had taken effect.
     pub(super) async fn end(&mut self) -> Result<bool> {
+        if self.has_ended {
+            return Ok(self.took_effect);
+        }
         let took_effect = self.took_effect || self.await_effect().await;
         self.inspect_damaged_node().await.map_err(Stuck::wrap)?;
         self.record(Function::Heal, Some(took_effect));
@@ -112,10 +159,14 @@ impl<'a> Injection<'a> {
     async fn inject(&mut self) -> Result<()> {
         let (cluster, node) = (self.run.cluster, self.target());
         match &self.action {
-            Action::Network(links) => {
-                let damage = links.values().next().expect("every shape affects a link");
-                self.detail = format!("{damage:?} on {}", partition::describe(links));
-                cluster.network.set(links.clone()).await?;
+            Action::Network(links) => self.detail = self.damage(links).await?,
+            Action::BlackHole { links, via } => {
+                self.detail = self.damage(links).await?;
+                Backlog::write(self.run, *via, POLICY_BYTES).await.map_err(Stuck::wrap)?;
+            }
+            Action::Narrow { links, via, kbit_per_s } => {
+                self.backlog = Some(self.pile_up(links, *via, kbit_per_s * BACKLOG_MS / 8).await?);
+                self.detail = self.damage(links).await?;
             }
             Action::Kill => self.kill().await?,
             Action::Bounce => {
@@ -143,6 +194,9 @@ impl<'a> Injection<'a> {
             }
             Action::PowerLoss => self.cut_power().await?,
             Action::FullDisk => node.disk.fill().await?,
+            Action::Freeze => {
+                try_join_all(self.targets.iter().map(|host| cluster.freeze(*host))).await?;
+            }
             Action::FsyncError => self.strace = Some(storage::fail_fsync(node)?),
             Action::BitFlip { seed } => {
                 self.kill().await?;
@@ -178,7 +232,10 @@ impl<'a> Injection<'a> {
         let (run, cluster, node) = (self.run, self.run.cluster, self.target());
         let probe = || cluster.ops(node.host, "/livez");
         match &self.action {
-            Action::Network(_) => cluster.network.was_hit().await,
+            Action::Network(_) | Action::BlackHole { .. } | Action::Narrow { .. } => {
+                cluster.network.was_hit().await
+            }
+            Action::Freeze => self.nodes().all(Node::is_blocked),
             Action::Kill | Action::Terminate | Action::Move | Action::DiskLoss => {
                 probe().await.is_err()
             }
@@ -247,7 +304,10 @@ impl<'a> Injection<'a> {
     async fn heal(&mut self) -> Result<()> {
         let (cluster, node) = (self.run.cluster, self.target());
         match &self.action {
-            Action::Network(_) => cluster.network.set(Links::new()).await?,
+            Action::Network(_) | Action::BlackHole { .. } | Action::Narrow { .. } => {
+                cluster.network.set(Links::new()).await?
+            }
+            Action::Freeze => drop(try_join_all(self.nodes().map(|node| node.disk.thaw())).await?),
             Action::Pause => node.signal(Signal::CONT),
             Action::Clock { .. } => self.nodes().try_for_each(|node| node.set_clock(0))?,
             Action::Kill | Action::Terminate | Action::PowerLoss | Action::DiskLoss => {
@@ -294,6 +354,19 @@ impl<'a> Injection<'a> {
             | Action::Evict { .. } => {}
         }
         Ok(())
+    }
+
+    /// Damages these links, and returns their description.
+    async fn damage(&self, links: &Links) -> Result<String> {
+        self.run.cluster.network.set(links.clone()).await?;
+        let damage = links.values().next().expect("every shape affects a link");
+        Ok(format!("{damage:?} on {}", partition::describe(links)))
+    }
+
+    /// Resets the links first, so that the writer later sends the backlog in its largest batches.
+    async fn pile_up(&self, links: &Links, writer: Host, bytes: u64) -> Result<Backlog> {
+        self.damage(&links.keys().map(|link| (*link, Damage::Reset)).collect()).await?;
+        Backlog::write(self.run, writer, bytes).await.map_err(Stuck::wrap)
     }
 
     async fn cut_power(&mut self) -> Result<()> {

@@ -4,6 +4,7 @@
 //! A step lasts until its conditions are met, so a slow machine makes a run longer but not thinner.
 
 mod action;
+mod backlog;
 pub(crate) mod disaster;
 mod injection;
 mod operator;
@@ -115,11 +116,16 @@ impl<'a> Nemesis<'a> {
         let order = &self.aim(faults, order).await.map_err(Stuck::wrap)?;
         for fault in faults {
             let (action, targets) = action::choose(*fault, run.plan, order, &mut self.rng);
-            active.push(Injection::start(run, *fault, action, targets).await?);
+            let mut injection = Injection::start(run, *fault, action, targets).await?;
             let injected = Instant::now();
             progress.enter(Phase::Holding);
+            if *fault == Fault::FreezeAll {
+                self.hold_briefly(&mut injection).await?;
+            }
+            active.push(injection);
             let leavers = if active.len() == 1 { &mut leavers[..] } else { &mut [] };
-            self.hold(&active, leavers, grants).await;
+            let latest = active[active.len() - 1].outlast();
+            tokio::join!(self.hold(&active, leavers, grants), latest);
             if fault.outlasts_limit() {
                 self.revoke_past(&active[0], *fault).await.map_err(Stuck::wrap)?;
                 self.outlast_limit(injected).await;
@@ -148,16 +154,24 @@ impl<'a> Nemesis<'a> {
     /// Moves the node that the faults need to the front of the order.
     async fn aim(&self, faults: &[Fault], order: &[Host]) -> Result<Vec<Host>> {
         let (cluster, mut order) = (self.run.cluster, order.to_vec());
-        if faults[0].aims_at_leader() {
+        if faults[0].aims_at_leader() || faults[0] == Fault::FreezeWriter {
             let find =
                 async || cluster.leader_among(&cluster.writers()).await.context("none leads");
             let leader = retry("a Raft leader", find).await?;
-            order.sort_by_key(|host| *host != leader);
+            order.sort_by_key(|host| (*host == leader) != faults[0].aims_at_leader());
         } else if faults.contains(&Fault::EvictReplica) {
             // The leader does not evict a replica that may still serve.
             order.sort_by_key(|host| self.run.plan.is_static(*host));
         }
         Ok(order)
+    }
+
+    /// No write returns while all disks are frozen, so the thaw does not wait for any.
+    async fn hold_briefly(&mut self, freeze: &mut Injection<'_>) -> Result<()> {
+        let (run, duration) = (self.run, Duration::from_millis(self.rng.u64(2000..4000)));
+        let probe = async |host| Call::add(&run.unique("probe")).send(run, host).await;
+        let probes = run.cluster.writers().into_iter().cycle().take(OPS_PER_FAULT_MIN).map(probe);
+        tokio::join!(freeze.end_after(duration), join_all(probes)).0
     }
 
     async fn hold(

@@ -246,6 +246,12 @@ impl Workloads<'_> {
         Ok(self.run.send(1, &create).await?.element("ServiceCredentialSecret").to_owned())
     }
 
+    /// Puts a new user in the group of readers. Returns the user, and the call that removes it.
+    pub(super) async fn add_member(&self, stem: &str) -> Result<(String, Call)> {
+        let grant = self.grant(stem, &[Method::Group]).await?;
+        Ok((grant.done.key.clone(), grant.call(Function::Revoke)))
+    }
+
     async fn queue_revocable(&self) -> Result<()> {
         let grant = self.grant("revoke", &Method::REVOCABLE).await?;
         self.revocable.borrow_mut().push_back(grant);

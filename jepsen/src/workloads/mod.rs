@@ -9,6 +9,7 @@ mod final_reads;
 mod grants;
 mod models;
 mod offboarding;
+mod overdue;
 mod register;
 mod removals;
 mod standing;
@@ -38,7 +39,7 @@ pub(crate) use self::{
     call::Call,
     final_reads::dump,
     grants::TimedGrant,
-    offboarding::Leaver,
+    offboarding::{Leaver, create_role},
     step::{Phase, Progress},
 };
 use crate::{client::sigv4::AccessKey, history::Host, run::Run, stalls, system::retry};

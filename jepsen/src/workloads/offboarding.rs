@@ -256,7 +256,7 @@ async fn hire(run: &Run<'_>, host: Host) -> Result<Leaver> {
     Ok(Leaver { user, id, key: key.secret, credentials })
 }
 
-pub(super) async fn create_role(
+pub(crate) async fn create_role(
     run: &Run<'_>,
     host: Host,
     name: &str,

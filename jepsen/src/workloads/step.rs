@@ -1,5 +1,5 @@
-//! Runs the workloads that only some scenarios have. They use new entities in each step of the
-//! fault schedule, and last from the step's first fault until the cluster has recovered.
+//! Runs the workloads that use new entities in each step of the fault schedule. They last from the
+//! step's first fault until the cluster has recovered.
 
 use std::time::Duration;
 
@@ -7,7 +7,10 @@ use anyhow::Result;
 use futures_util::future::join_all;
 use tokio::{sync::watch, time::timeout};
 
-use super::{Workloads, access::Escalation, decisions::Incident, removals::Subject, work::Shift};
+use super::{
+    Workloads, access::Escalation, decisions::Incident, overdue::Overdue, removals::Subject,
+    work::Shift,
+};
 
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Phase {
@@ -44,6 +47,7 @@ impl Progress {
 /// The entities of one step. Every node has them before the fault.
 #[derive(Default)]
 pub(crate) struct Cast {
+    overdue: Vec<Overdue>,
     shift: Option<Shift>,
     escalations: Vec<Escalation>,
     subjects: Vec<Subject>,
@@ -53,6 +57,8 @@ pub(crate) struct Cast {
 impl Workloads<'_> {
     pub(crate) async fn create_cast(&self) -> Result<Cast> {
         let (plan, mut cast) = (self.run.plan, Cast::default());
+        // The nemesis waits for convergence before each fault, so these need no wait of their own.
+        cast.overdue = self.create_overdue().await?;
         if plan.has_work {
             cast.shift = Some(self.start_shift().await?);
             cast.escalations = self.create_escalations().await?;
@@ -74,6 +80,7 @@ impl Workloads<'_> {
         progress.reach(Phase::Holding).await;
         // A round ends at its first failure, which the history has recorded.
         tokio::join!(
+            join_all(cast.overdue.iter().map(|overdue| self.overdue_round(overdue, progress))),
             join_all(cast.shift.iter().map(|shift| self.work(shift, progress))),
             join_all(cast.escalations.iter().map(|escalation| self.escalate(escalation))),
             join_all(cast.subjects.iter().map(|subject| self.removal_round(subject, progress))),

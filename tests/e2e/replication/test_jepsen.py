@@ -93,6 +93,27 @@ def test_replicas_outlive_the_writers(tmp_path):
     assert "Staleness in answered checks" in report
 
 
+@pytest.mark.soak("WRIT_SCENARIOS")
+@pytest.mark.parametrize("scenario", ["frozen-disk", "black-hole", "narrow-link"])
+def test_grey_faults(disks, tmp_path, scenario):
+    assert_valid(tmp_path, scenario, rate=40)
+
+
+@pytest.mark.soak("WRIT_SCENARIOS")
+@pytest.mark.parametrize("ending", ["ctrl-c", "kill-supervisor", "kill-worker", "kill-both"])
+def test_every_end_of_a_run_thaws_the_disks(disks, tmp_path, ending):
+    with start(tmp_path, "frozen-disk", "--time=600", rate=20) as run:
+        assert any("freeze-" in line and "freeze-all" not in line for line in run.stdout)
+        [worker] = [pid for child in children(run.pid) for pid in children(child) if is_init(pid)]
+        eventually(lambda: any(map(is_blocked, children(worker))), START_SECONDS, "a hung write")
+        if ending in ("kill-worker", "kill-both"):
+            os.kill(worker, signal.SIGKILL)
+        if ending != "kill-worker":
+            run.send_signal(signal.SIGINT if ending == "ctrl-c" else signal.SIGKILL)
+        assert run.wait(START_SECONDS) != 0
+    eventually(lambda: not traces(tmp_path), START_SECONDS, "the release of the run's resources")
+
+
 def test_ctrl_c_leaves_no_process_mount_or_loop_device(disks, tmp_path):
     with start(tmp_path, "power-loss", "--time=600") as run:
         assert any("drop-halves" in line or "power-loss-all" in line for line in run.stdout)
@@ -125,6 +146,23 @@ def assert_valid(out, scenario, *options, rate=80):
 def assert_clean(out):
     eventually(lambda: not traces(out), START_SECONDS, "the release of the run's resources")
     assert not list(out.glob("scratch-*"))
+
+
+def children(pid):
+    listed = subprocess.run(["pgrep", "-P", str(pid)], capture_output=True, check=False).stdout
+    return [int(child) for child in listed.split()]
+
+
+def is_init(pid):
+    """Whether the process is the first of a namespace."""
+    return f"NSpid:\t{pid}\t1\n" in Path(f"/proc/{pid}/status").read_text()
+
+
+def is_blocked(pid):
+    with contextlib.suppress(OSError):
+        threads = Path(f"/proc/{pid}/task").glob("*/status")
+        return any("State:\tD" in thread.read_text() for thread in threads)
+    return False
 
 
 def traces(out):
