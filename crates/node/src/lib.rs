@@ -14,6 +14,7 @@ mod checkpoint;
 pub mod control;
 mod control_input;
 mod durable;
+mod duties;
 pub mod feed;
 mod frame;
 mod freshness;
@@ -34,6 +35,7 @@ pub mod token;
 mod unshared;
 
 pub use control::{ControlState, NodeState, Role, RosterEntry};
+pub use duties::Duties;
 pub use frame::Received;
 pub use freshness::{FreshnessLimits, Stale};
 #[doc(hidden)]

@@ -73,6 +73,10 @@ impl<P> Replication<P> {
             let followers = self.followers().map(|node| (node, self.monotonic_ms));
             self.followed_until_ms = followers.collect();
             self.waits.restart_fencing();
+            // INVARIANT: the earlier terms decide whether a majority's proof outlives this change.
+            // Unless they needed a majority, Raft may have removed all of the proof's witnesses.
+            self.renewals.writers_epoch = renewals.writers_epoch;
+            self.confirm_freshness();
         }
         self.renewals = renewals;
     }

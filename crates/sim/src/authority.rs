@@ -87,8 +87,9 @@ impl Authority {
         self.newest.barrier().number > before
     }
 
-    pub(crate) fn set_lease(&mut self, lease: v1::Lease) {
-        self.propose(Command::SetLease(lease));
+    /// Returns whether the rules accepted the terms.
+    pub(crate) fn set_lease(&mut self, lease: v1::Lease) -> bool {
+        matches!(self.propose(Command::SetLease(lease)), Some(Reply::Done(_)))
     }
 
     pub(crate) fn set_profile(&mut self, profile: v1::Profile) {

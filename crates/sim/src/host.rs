@@ -13,9 +13,10 @@ use std::{
 
 use crdt::{NodeId, VersionVector};
 use model::Timestamp;
-use node::{ControlState, FreshnessLimits, Input, Joining, Node, ReplayError, Role};
+use node::{ControlState, Duties, FreshnessLimits, Input, Node, ReplayError, Role};
+use wire::v1;
 
-use crate::{disk::Disk, plan::DAY_MS, release::Release};
+use crate::{direction::RaftLink, disk::Disk, plan::DAY_MS, release::Release};
 
 /// What a right wall clock says when the simulation begins, in milliseconds.
 const EPOCH_MS: u64 = 20_000 * DAY_MS;
@@ -60,12 +61,12 @@ pub struct Host {
     pub(crate) run: u64,
     pub(crate) wake_ms: Option<u64>,
     pub(crate) slow_until_ms: u64,
-    /// What the joining nodes that this one leads must reach.
-    pub(crate) joining: Joining,
-    /// What it would have called stable as the leader, but for names.
-    pub(crate) waiting: VersionVector,
-    /// The times at which the leases of removed nodes end, as this host has timed them.
-    pub(crate) lease_ends: BTreeMap<NodeId, u64>,
+    pub(crate) duties: Duties,
+    pub(crate) raft_link: RaftLink,
+    /// The setting `checks.lease_ms`, if the plan has chosen it.
+    pub(crate) lease_ms: Option<u64>,
+    /// The terms that the node has proposed, from the oldest to the newest.
+    pub(crate) proposed_leases: Vec<v1::Lease>,
     has_profile: bool,
     ahead_ms: u64,
     shown_ms: u64,
@@ -100,9 +101,10 @@ impl Host {
             run: 0,
             wake_ms: None,
             slow_until_ms: 0,
-            joining: Joining::default(),
-            waiting: VersionVector::new(),
-            lease_ends: BTreeMap::new(),
+            duties: Duties::default(),
+            raft_link: RaftLink::Network,
+            lease_ms: None,
+            proposed_leases: Vec::new(),
             has_profile,
             ahead_ms,
             shown_ms: 0,
@@ -161,10 +163,8 @@ impl Host {
         self.node = None;
         self.unsynced.clear();
         self.held.clear();
-        self.lease_ends.clear();
         self.streams.clear();
-        self.joining = Joining::default();
-        self.waiting = VersionVector::new();
+        self.duties = Duties::default();
         self.flushing = 0;
         self.wake_ms = None;
         tore

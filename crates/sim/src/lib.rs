@@ -15,6 +15,7 @@
 mod authority;
 mod counts;
 mod damage;
+pub mod direction;
 mod disk;
 mod effects;
 pub mod fact;

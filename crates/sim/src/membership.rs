@@ -1,14 +1,17 @@
-//! Who belongs to the cluster and who knows: the control plane as the hosts reach it.
+//! The control plane as the hosts reach it: it delivers their commands, and tells them its state.
 //!
-//! **Invariants.** Only who reaches more than half of the voting writers changes anything, and only
-//! who reaches such a one hears of it.
+//! **Invariants.** Only a host that reaches more than half of the voting writers leads. Only the
+//! hosts that reach the leader hear of a change.
 //!
-//! **Must not know:** the rules; `node::control` has them.
+//! **Must not know:** the rules. `node::Duties` chooses the commands, and `node::control` applies
+//! them.
 
+use crdt::NodeId;
 use identity::ClaimScope;
 use node::{Input, Node, NodeState, Role};
 
 use crate::{
+    direction::RaftLink,
     disk::Disk,
     network::index,
     plan::HOSTS_MAX,
@@ -53,8 +56,9 @@ impl World {
         let writers = self.authority.newest().writers().map(|entry| index(entry.node));
         let voters: Vec<usize> = writers.filter(|at| *at < self.hosts.len()).collect();
         voters.iter().copied().find(|leader| {
-            let reached = voters.iter().filter(|voter| self.can_talk(*leader, **voter)).count();
-            self.hosts[*leader].node.is_some() && reached > voters.len() / 2
+            let reached = voters.iter().filter(|voter| self.can_agree(*leader, **voter)).count();
+            let host = &self.hosts[*leader];
+            host.node.is_some() && host.raft_link != RaftLink::Lagging && reached > voters.len() / 2
         })
     }
 
@@ -63,7 +67,9 @@ impl World {
         let host = &self.hosts[at];
         let Some(node) = host.node.as_ref().filter(|_| !host.retired) else { return };
         self.counts.outdated += u64::from(node.is_outdated());
-        if let Some(leader) = self.leader().filter(|leader| self.can_talk(*leader, at)) {
+        let follows = |leader: &usize| self.can_agree(*leader, at);
+        let leader = self.leader().filter(follows).filter(|_| host.raft_link != RaftLink::Lagging);
+        if let Some(leader) = leader {
             let newest = self.authority.count() - 1;
             let own = self.authority.newest().node(self.hosts[at].id);
             let removed = own.is_some_and(|own| own.state == NodeState::Removed);
@@ -77,12 +83,13 @@ impl World {
             self.propose_names(at, ClaimScope::Of(self.hosts[at].id));
             if leader == at {
                 self.set_profile();
-                self.note_stops(at);
-                self.activate(at);
-                self.advance_barrier(at);
-                if self.rng.percent(30) {
-                    self.propose_names(at, ClaimScope::Anybodys);
-                }
+                self.confirm_stops();
+            }
+            self.note_stops(at, leader);
+            self.activate(at, leader);
+            self.advance_barrier(at, leader);
+            if leader == at && self.rng.percent(30) {
+                self.propose_names(at, ClaimScope::Anybodys);
             }
         }
         let host = &mut self.hosts[at];
@@ -123,9 +130,17 @@ impl World {
 
     /// Proposes a node's next lease terms. The proposal may arrive after a restart.
     fn propose_lease(&mut self, at: usize) {
-        if let Some(lease) = self.hosts[at].node.as_ref().and_then(Node::lease_to_propose) {
+        let host = &mut self.hosts[at];
+        let Some(lease) = host.node.as_ref().and_then(|node| host.duties.lease(node)) else {
+            return;
+        };
+        if host.proposed_leases.last() != Some(&lease) {
+            host.proposed_leases.push(lease);
+        }
+        if host.raft_link != RaftLink::Mute {
+            let run = host.run;
             let after_ms = if self.rng.percent(20) { self.rng.below(3_000) } else { 1 };
-            self.later(after_ms, Event::Lease(lease));
+            self.later(after_ms, Event::Lease { at, run, lease });
         }
     }
 
@@ -179,26 +194,40 @@ impl World {
         }
     }
 
-    /// As the server's leader does: who is joining and has caught up becomes active.
-    fn activate(&mut self, at: usize) {
-        let now_ms = self.now_ms;
-        let host = &mut self.hosts[at];
-        let clock = host.clock(now_ms);
-        let Some(node) = &host.node else { return };
-        let ready = host.joining.caught_up(clock, node);
-        for id in &ready {
-            self.authority.activate(*id);
+    /// Records the stops that a node's own report or an operator confirms.
+    fn confirm_stops(&mut self) {
+        for host in self.hosts.iter().filter(|host| host.retired) {
+            if self.authority.newest().awaits_stop_of(host.id) {
+                self.authority.note_stopped(host.id);
+            }
         }
-        if !ready.is_empty() {
+    }
+
+    fn note_stops(&mut self, at: usize, leader: usize) {
+        let (leader, host) = (Some(self.hosts[leader].id), &mut self.hosts[at]);
+        let Some(node) = &host.node else { return };
+        for stop in host.duties.stops(self.now_ms, node, leader) {
+            self.authority.note_stopped(NodeId(stop.node));
+        }
+    }
+
+    fn activate(&mut self, at: usize, leader: usize) {
+        let (leader, host) = (Some(self.hosts[leader].id), &mut self.hosts[at]);
+        let clock = host.clock(self.now_ms);
+        let Some(node) = &host.node else { return };
+        let activations = host.duties.activations(clock, node, leader);
+        for activation in &activations {
+            self.authority.activate(NodeId(activation.node));
+        }
+        if !activations.is_empty() {
             self.tell_control(at, self.authority.count() - 1);
         }
     }
 
-    /// As the server's leader does: what all members have is agreed on.
-    fn advance_barrier(&mut self, at: usize) {
-        let host = &mut self.hosts[at];
+    pub(crate) fn advance_barrier(&mut self, at: usize, leader: usize) {
+        let (leader, host) = (Some(self.hosts[leader].id), &mut self.hosts[at]);
         let Some(node) = &host.node else { return };
-        let Some(advance) = node.barrier_to_propose(&mut host.waiting) else { return };
+        let Some(advance) = host.duties.barrier(node, leader) else { return };
         self.counts.barriers += u64::from(self.authority.advance(advance));
         self.tell_control(at, self.authority.count() - 1);
     }

@@ -2,10 +2,8 @@
 //!
 //! In these runs the older release has feature level 3, and the newer one has the current level.
 
-use std::collections::BTreeMap;
-
 use clap::ValueEnum;
-use node::{FreshnessLimits, Role};
+use node::FreshnessLimits;
 use serde::{Deserialize, Serialize};
 use wire::v1;
 
@@ -84,7 +82,10 @@ impl World {
     }
 
     /// Draws the settings for a start of a host, and whether it asks for static stability.
-    pub(crate) fn draw_limits(&mut self) -> (FreshnessLimits, bool) {
+    pub(crate) fn draw_limits(&mut self, at: usize) -> (FreshnessLimits, bool) {
+        if let Some(lease_ms) = self.hosts[at].lease_ms {
+            return (FreshnessLimits { max_staleness_ms: 0, lease_ms }, false);
+        }
         let factor = self.lease_rng.as_mut().map_or(0, |rng| [0, 1, 1, 1, 3][rng.index(5)]);
         let is_static = self.has_profile && self.rng.percent(70);
         let lease_ms = if is_static { 0 } else { factor * self.shortest_lease_ms() };
@@ -94,7 +95,8 @@ impl World {
     /// Sets the chosen profile, or the part of it that the cluster's feature level has.
     pub(crate) fn set_profile(&mut self) {
         let Some(choice) = self.choice else { return };
-        let plain = v1::Profile { lease_ms: 2 * self.shortest_lease_ms(), ..Default::default() };
+        let lease_ms = self.profile_lease_ms.unwrap_or(2 * self.shortest_lease_ms());
+        let plain = v1::Profile { lease_ms, ..Default::default() };
         let chosen = v1::Profile {
             deadline_for_all: choice == Choice::Deadline,
             static_ms: if choice == Choice::Static { u64::MAX } else { 0 },
@@ -105,22 +107,6 @@ impl World {
         let current = control.profile().map(|it| v1::Profile { epoch: 0, ..it.clone() });
         if current.as_ref() != Some(&profile) {
             self.authority.set_profile(profile);
-        }
-    }
-
-    /// Records stops as the server's leader does: after a lease, a node's own report, or an
-    /// operator's confirmation that the machine is gone.
-    pub(crate) fn note_stops(&mut self, leader: usize) {
-        let (now_ms, host) = (self.now_ms, &mut self.hosts[leader]);
-        let Some(node) = host.node.as_ref().filter(|_| host.role == Role::Writer) else { return };
-        let end = |(id, ms)| (id, *host.lease_ends.get(&id).unwrap_or(&(now_ms + ms)));
-        let ends: BTreeMap<_, _> = node.ending_leases().map(end).collect();
-        host.lease_ends.clone_from(&ends);
-        for host in &self.hosts {
-            let has_stopped = host.retired || ends.get(&host.id).is_some_and(|ms| *ms <= now_ms);
-            if has_stopped && self.authority.newest().awaits_stop_of(host.id) {
-                self.authority.note_stopped(host.id);
-            }
         }
     }
 }

@@ -9,7 +9,7 @@ use std::{fmt, str::FromStr};
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Choice, load::Call, release::Release, rng::Rng};
+use crate::{Choice, direction::Direction, load::Call, release::Release, rng::Rng};
 
 /// The day that clocks differ by at most, in milliseconds.
 pub const DAY_MS: u64 = 86_400_000;
@@ -158,6 +158,8 @@ pub enum Step {
         /// The terms.
         choice: Choice,
     },
+    /// A step of a model's counterexample.
+    Direct(Direction),
 }
 
 /// Steps by time in milliseconds, ascending.

@@ -14,6 +14,7 @@ use wire::v1;
 use crate::{
     Choice, Counts,
     authority::Authority,
+    direction::RaftLink,
     fact::{Fact, View, Violation, Wait},
     fleet::Meter,
     history::History,
@@ -42,7 +43,7 @@ pub(crate) enum Event {
     Sync { at: usize },
     File { at: usize, run: u64, effect: Box<Effect> },
     Claim(v1::ClaimNames),
-    Lease(v1::Lease),
+    Lease { at: usize, run: u64, lease: v1::Lease },
     Dial { at: usize },
     Deliver { from: usize, to: usize },
     Late { from: usize, to: usize, session: u64, frame: v1::Frame },
@@ -63,6 +64,8 @@ pub struct World {
     /// Whether the plan sets the production profile at some time.
     pub(crate) has_profile: bool,
     pub(crate) choice: Option<Choice>,
+    /// The profile's lease, if the plan has chosen it.
+    pub(crate) profile_lease_ms: Option<u64>,
     pub(crate) hosts: Vec<Host>,
     pub(crate) authority: Authority,
     pub(crate) network: Network,
@@ -93,6 +96,7 @@ impl World {
             lease_rng: plan.setting.leases.then(|| Rng::new(plan.seed)),
             has_profile,
             choice: None,
+            profile_lease_ms: None,
             hosts: Vec::new(),
             authority: Authority::new(plan.setting.release, has_profile),
             network: Network::default(),
@@ -141,6 +145,7 @@ impl World {
         self.setting.forgery = false;
         self.mend();
         for at in 0..self.hosts.len() {
+            self.hosts[at].raft_link = RaftLink::Network;
             self.later(1, Event::Start { at });
         }
         let limit_ms = self.now_ms + HEAL_MS;
@@ -243,7 +248,11 @@ impl World {
                 self.counts.claims += claim.claims.len() as u64;
                 self.authority.claim(claim);
             }
-            Event::Lease(lease) => self.authority.set_lease(lease),
+            Event::Lease { at, run, lease } => {
+                if self.authority.set_lease(lease) && self.hosts[at].run == run {
+                    self.hosts[at].duties.lease_accepted(lease);
+                }
+            }
             Event::Dial { at } => {
                 self.dial(at);
                 let pause_ms = self.rng.between(50, 2_000);
@@ -301,6 +310,7 @@ impl World {
                 self.join(if writer { Role::Writer } else { Role::Replica }, release);
             }
             Step::Choose { choice } => self.choice = Some(choice),
+            Step::Direct(direction) => self.direct(direction),
             Step::Remove { at } => self.remove(at % count),
             Step::Destroy { at } => self.destroy(at % count),
         }
@@ -327,7 +337,7 @@ impl World {
         if self.hosts[at].node.is_some() || self.hosts[at].retired {
             return;
         }
-        let (limits, is_static) = self.draw_limits();
+        let (limits, is_static) = self.draw_limits(at);
         if let Err(why) = self.hosts[at].start(now_ms, limits) {
             return self.tell(&Fact::Unusable { at, why: &why });
         }

@@ -1,5 +1,10 @@
 //! Whole clusters under every fault: a few seeds, of which the program runs thousands.
 
+#[path = "sim/counterexamples.rs"]
+mod counterexamples;
+#[path = "sim/script.rs"]
+mod script;
+
 use sim::{Choice, Counts, Plan, run};
 
 /// Plans that failed once.

@@ -68,6 +68,7 @@ const TABLE: &[(&str, May)] = &[
     ("example-notes", May::Use(&["writ-client"])),
     ("writ-replica", May::Use(&["server", "wire"])),
     ("example-embedded", May::Use(&["writ-replica"])),
+    ("spec", May::Use(&[])),
     ("xtask", May::Use(&[])),
     ("jepsen", May::Use(&[])),
 ];

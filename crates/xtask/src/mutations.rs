@@ -7,6 +7,7 @@ mod analysis;
 mod authority;
 mod grants;
 mod heart;
+mod models;
 mod races;
 mod recheck;
 mod revocations;
@@ -23,6 +24,7 @@ pub(crate) fn all() -> impl Iterator<Item = &'static Mutation> {
         .chain(analysis::MUTATIONS)
         .chain(authority::MUTATIONS)
         .chain(grants::MUTATIONS)
+        .chain(models::MUTATIONS)
         .chain(races::MUTATIONS)
         .chain(recheck::MUTATIONS)
         .chain(revocations::MUTATIONS)

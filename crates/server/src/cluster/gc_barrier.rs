@@ -1,13 +1,11 @@
-//! What all members have is agreed to be stable, so that every node can forget what only
-//! concurrency needed.
+//! Proposes garbage-collection barriers to Raft.
 //!
-//! **Invariants.** Only the leader proposes, and only what every member has said itself.
-//!
-//! **Must not know:** what is forgotten.
+//! **Must not know:** when a barrier is due ([`Duties::barrier`]), or what the nodes collect.
 
 use std::{sync::Arc, time::Duration};
 
-use crdt::VersionVector;
+use crdt::NodeId;
+use node::Duties;
 use tokio::time::{MissedTickBehavior, interval};
 use wire::v1::{ControlRefusal, control_command::Command};
 
@@ -27,16 +25,14 @@ const LOOK_EVERY: Duration = Duration::from_secs(2);
 pub async fn agree(cluster: Arc<Cluster>, mut stop: Stop) {
     let mut ticks = interval(LOOK_EVERY);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    let mut waiting = VersionVector::new();
+    let mut duties = Duties::default();
     loop {
         tokio::select! {
             () = stop.stopped() => return,
             _ = ticks.tick() => {}
         }
-        if cluster.control.leader() != Some(cluster.local.node) {
-            continue;
-        }
-        let Ok(advance) = cluster.core.peek(|node| node.barrier_to_propose(&mut waiting)) else {
+        let leader = cluster.control.leader().map(NodeId);
+        let Ok(advance) = cluster.core.peek(|node| duties.barrier(node, leader)) else {
             return stop.stopped().await;
         };
         let Some(advance) = advance else { continue };

@@ -1,9 +1,9 @@
-//! What is agreed to be stable is stable: whatever its barrier's cut does not cover depends on all
-//! of it, so that nothing concurrent with what is forgotten comes later.
+//! No write that races a stable one arrives after its collection. A transaction outside the
+//! barrier's cut depends on all stable ones, and a node collects only once it has the cut.
 //!
 //! **Must not know:** who agreed, what is forgotten.
 
-use crdt::{covers, dominates};
+use crdt::{Barrier, covers, dominates};
 
 use super::Invariant;
 use crate::fact::{Fact, View};
@@ -16,6 +16,14 @@ impl Invariant for Stable {
     }
 
     fn see(&mut self, view: View<'_>, fact: &Fact<'_>) -> Result<(), String> {
+        if let Fact::Handled { at } = fact
+            && let Some(node) = &view.hosts[*at].node
+            && let Barrier { number, stable: _, cut } = node.control().barrier()
+            && node.identity().state().collected() == *number
+            && !dominates(node.vector(), cut)
+        {
+            return Err(format!("host {at} collected without all of the cut {cut}"));
+        }
         let Fact::Applied { at, transaction } = fact else { return Ok(()) };
         // Who was removed and has not heard of it goes on for itself.
         if !view.is_present(*at) {

@@ -77,20 +77,6 @@ pub(super) const MUTATIONS: &[Mutation] = &[
         caught_by: "-p crdt --test it crashes::",
     },
     Mutation {
-        name: "what one member has is taken to be stable",
-        file: "crates/replication/src/stability.rs",
-        from: "crdt::meet(&durable);",
-        to: "cut.clone();",
-        caught_by: SIM,
-    },
-    Mutation {
-        name: "the word of who has not heard of a removal counts",
-        file: "crates/replication/src/stability.rs",
-        from: "if progress.epoch < epoch {",
-        to: "if progress.epoch > epoch {",
-        caught_by: "-p replication --test it a_word_that_was_given",
-    },
-    Mutation {
         name: "who writes a doubted value again makes it certain",
         file: "crates/crdt/src/past.rs",
         from: "names.extend(self.relying(&dot));",
@@ -363,13 +349,6 @@ pub(super) const MUTATIONS: &[Mutation] = &[
         from: "if lost.is_empty() {",
         to: "if lost.len() < 2 {",
         caught_by: SIM,
-    },
-    Mutation {
-        name: "a cut stays that only a removed node had",
-        file: "crates/node/src/control/barrier.rs",
-        from: "cut.get(&node) < newest.cut.get(&node)",
-        to: "cut.get(&node) > newest.cut.get(&node)",
-        caught_by: "-p node --lib a_cut_that_only_a_removed_node_had",
     },
     Mutation {
         name: "a writer that lags tells a replica that a key is none",

@@ -2,7 +2,7 @@
 //!
 //! **Invariants.** Only the leader proposes; if it falls, the next one begins anew.
 //!
-//! **Must not know:** when a node has caught up ([`node::Joining`]), how Raft's own configuration
+//! **Must not know:** when a node has caught up ([`Duties::activations`]), how Raft's own configuration
 //! follows the roster.
 
 use std::{
@@ -13,12 +13,15 @@ use std::{
 
 use crdt::NodeId;
 use identity::FEATURE_LEVEL;
-use node::{Input, Joining, NodeState};
-use wire::v1::{self, control_command::Command};
+use node::{Duties, Input, NodeState};
+use wire::v1::{self, ControlRefusal, control_command::Command};
 
 use super::MembershipError;
 use crate::{
-    cluster::{Cluster, control},
+    cluster::{
+        Cluster,
+        control::{self, CommandError},
+    },
     engine::{
         data_dir::{self, LocalNode},
         handle::Stopping,
@@ -33,17 +36,14 @@ const TELL_EVERY: Duration = Duration::from_secs(1);
 
 /// Activates joining nodes while this node leads, until told to stop.
 pub async fn activate(cluster: Arc<Cluster>, mut stop: Stop) {
-    let mut targets = Joining::default();
+    let mut duties = Duties::default();
     let mut state = cluster.control.watch();
     loop {
         let joining = state.borrow_and_update().0.present().any(is_joining);
-        let leads = cluster.control.leader() == Some(cluster.local.node);
-        if joining && leads {
-            if look(&cluster, &mut targets).await.is_err() {
-                return stop.stopped().await;
-            }
-        } else {
-            targets = Joining::default();
+        if !joining {
+            duties = Duties::default();
+        } else if look(&cluster, &mut duties).await.is_err() {
+            return stop.stopped().await;
         }
         let pause = async {
             if joining {
@@ -68,18 +68,15 @@ fn is_joining(entry: &node::RosterEntry) -> bool {
     entry.state == NodeState::Joining
 }
 
-async fn look(cluster: &Arc<Cluster>, joining: &mut Joining) -> Result<(), Stopping> {
-    let ready = cluster.core.peek(|node| joining.caught_up(cluster.core.now(), node))?;
-    for node in ready {
-        let rules = cluster.rules();
-        let is_writer = rules.0.node(node).is_some_and(|entry| entry.role == node::Role::Writer);
-        if is_writer && !rules.0.can_change_writers() {
-            continue;
-        }
-        let command = Command::ActivateNode(v1::ActivateNode { node: node.0 });
-        match control::propose(&cluster.control, command).await {
-            Ok(_) => tracing::info!(node = node.0, "a node has joined"),
-            Err(error) => tracing::warn!(%error, node = node.0, "cannot activate a node"),
+async fn look(cluster: &Cluster, duties: &mut Duties) -> Result<(), Stopping> {
+    let (core, leader) = (&cluster.core, cluster.control.leader().map(NodeId));
+    for activation in core.peek(|node| duties.activations(core.now(), node, leader))? {
+        let node = activation.node;
+        match control::propose(&cluster.control, Command::ActivateNode(activation)).await {
+            Ok(_) => tracing::info!(node, "a node has joined"),
+            // The writers have just changed, and the next look waits until they have caught up.
+            Err(CommandError::Refused(ControlRefusal::RosterChanged)) => {}
+            Err(error) => tracing::warn!(%error, node, "cannot activate a node"),
         }
     }
     Ok(())

@@ -3,9 +3,10 @@
 //! **Invariants.** A node reports its stop only after it has stopped answering. The leader times
 //! a lease on the monotonic clock, from the moment at which no writer can renew it.
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
-use node::{Node, control::DEPARTURE_LEVEL};
+use crdt::NodeId;
+use node::{Duties, control::DEPARTURE_LEVEL};
 use rpc::v1::member_client::MemberClient;
 use tokio::time::{Instant, sleep, timeout};
 use wire::v1::{self, control_command::Command};
@@ -49,19 +50,14 @@ pub(crate) async fn report_stop(cluster: &Cluster) -> bool {
 
 /// While this node leads, records each removed node whose lease has expired as stopped.
 pub(crate) async fn expire(cluster: Arc<Cluster>) {
-    let mut ends = BTreeMap::new();
+    let (mut duties, start) = (Duties::default(), Instant::now());
+    let monotonic_ms = || u64::try_from(start.elapsed().as_millis()).unwrap_or(u64::MAX);
     loop {
         cluster.core.rest_unless(LOOK_EVERY, |node| node.ending_leases().next().is_some()).await;
-        let ending = cluster.core.peek(|node: &Node| node.ending_leases().collect::<Vec<_>>());
-        let now = Instant::now();
-        let end =
-            |(node, ms)| (node, *ends.get(&node).unwrap_or(&(now + Duration::from_millis(ms))));
-        ends = ending.unwrap_or_default().into_iter().map(end).collect();
-        for (node, end) in &ends {
-            if *end <= now
-                && leads(&cluster)
-                && let Err(error) = note_stopped(&cluster, node.0).await
-            {
+        let leader = cluster.control.leader().map(NodeId);
+        let stops = cluster.core.peek(|node| duties.stops(monotonic_ms(), node, leader));
+        for v1::NoteStopped { node } in stops.unwrap_or_default() {
+            if let Err(error) = note_stopped(&cluster, node).await {
                 tracing::debug!(%node, %error, "cannot record the end of a lease; retrying");
             }
         }

@@ -1,10 +1,10 @@
 //! Records a node's serving lease in Raft, so that waits can rely on it.
 //!
-//! **Must not know:** which steps change a lease safely ([`Node::lease_to_propose`]).
+//! **Must not know:** which steps change a lease safely ([`Duties::lease`]).
 
 use std::{sync::Arc, time::Duration};
 
-use node::Node;
+use node::{Duties, Node};
 use wire::v1::control_command::Command;
 
 use crate::{
@@ -27,16 +27,15 @@ pub async fn record(cluster: Arc<Cluster>, mut stop: Stop) {
 }
 
 async fn propose_changes(cluster: &Cluster) -> Result<(), Stopping> {
-    let mut accepted = None;
+    let mut duties = Duties::default();
     let has_work = |node: &Node| node.has_timed_freshness() || node.lease_to_propose().is_some();
     loop {
         cluster.core.rest_unless(LOOK_EVERY, has_work).await;
-        let lease = cluster.core.peek(Node::lease_to_propose)?;
-        let Some(lease) = lease.filter(|_| lease != accepted) else { continue };
+        let Some(lease) = cluster.core.peek(|node| duties.lease(node))? else { continue };
         match control::propose_again(&cluster.control, Command::SetLease(lease)).await {
             Ok(_) => {
                 tracing::info!(lease.promised_ms, lease.enforced_ms, "recorded the serving lease");
-                accepted = Some(lease);
+                duties.lease_accepted(lease);
             }
             Err(error) => {
                 tracing::warn!(%error, "cannot record the serving lease; retrying");

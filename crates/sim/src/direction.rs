@@ -1,0 +1,87 @@
+//! Steps for plans that replay a model's counterexample. No seed draws them.
+//!
+//! Raft has its own connections and retries, so its messages can arrive when a stream's do not, or
+//! very late. These steps choose such an order.
+//!
+//! **Must not know:** what must hold.
+
+use node::{Scope, Stage};
+use serde::{Deserialize, Serialize};
+
+use crate::world::World;
+
+/// The deadline of a directed wait.
+const WAIT_MS: u64 = 20_000;
+
+/// A step that leaves nothing to chance. Hosts are counted from 0.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum Direction {
+    /// A host gets this link to Raft, until all faults end.
+    Raft(usize, RaftLink),
+    /// The production profile's lease has this many milliseconds.
+    ProfileLease(u64),
+    /// A host restarts with this value of `checks.lease_ms`.
+    Restart(usize, u64),
+    /// A host waits until its writes are visible at all serving nodes.
+    WaitForAll(usize),
+    /// The first host waits until its writes are visible at the second.
+    WaitFor(usize, usize),
+    /// A late proposal activates a host.
+    Activate(usize),
+    /// A host's proposal of lease terms arrives late. The number 0 selects its newest.
+    RepeatLease(usize, usize),
+    /// A host that still takes itself for the leader proposes a barrier.
+    ProposeBarrier(usize),
+}
+
+/// How a host reaches Raft. With every link but `Network`, it votes in spite of cuts.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum RaftLink {
+    /// The cuts between the hosts apply.
+    #[default]
+    Network,
+    /// No cut applies.
+    Direct,
+    /// As `Direct`, but the host's proposals of lease terms do not arrive.
+    Mute,
+    /// The host applies no entry, proposes nothing and does not lead.
+    Lagging,
+}
+
+impl World {
+    pub(crate) fn direct(&mut self, direction: Direction) {
+        let count = self.hosts.len();
+        match direction {
+            Direction::Raft(at, link) => self.hosts[at % count].raft_link = link,
+            Direction::ProfileLease(lease_ms) => self.profile_lease_ms = Some(lease_ms),
+            Direction::Restart(at, lease_ms) => {
+                self.hosts[at % count].lease_ms = Some(lease_ms);
+                self.crash(at % count, 0, 1);
+            }
+            Direction::WaitForAll(at) => {
+                self.wait_for((at % count, at % count), Scope::Serving, Stage::Visible, WAIT_MS);
+            }
+            Direction::WaitFor(at, other) => {
+                let scope = Scope::node(self.hosts[other % count].id);
+                self.wait_for((at % count, at % count), scope, Stage::Visible, WAIT_MS);
+            }
+            Direction::Activate(at) => self.authority.activate(self.hosts[at % count].id),
+            Direction::RepeatLease(at, age) => {
+                if let Some(lease) = self.hosts[at % count].proposed_leases.iter().rev().nth(age) {
+                    self.authority.set_lease(*lease);
+                }
+            }
+            Direction::ProposeBarrier(at) => self.advance_barrier(at % count, at % count),
+        }
+    }
+
+    /// Whether Raft's messages pass between two hosts.
+    pub(crate) fn can_agree(&self, a: usize, b: usize) -> bool {
+        let ends = [&self.hosts[a], &self.hosts[b]];
+        self.can_talk(a, b)
+            || ends.iter().all(|host| host.node.is_some())
+                && ends.iter().any(|host| host.raft_link != RaftLink::Network)
+    }
+}
