@@ -103,6 +103,7 @@ fn heartbeat_message(heartbeat: Heartbeat) -> v1::Heartbeat {
     let Heartbeat {
         progress,
         silent_ms,
+        age_ms,
         digest,
         hlc,
         waits,
@@ -113,7 +114,8 @@ fn heartbeat_message(heartbeat: Heartbeat) -> v1::Heartbeat {
         checkpoints,
     } = heartbeat;
     let message = |(node, progress): (NodeId, Progress)| {
-        progress_message(node, &progress, silent_ms.get(&node).copied())
+        let message = progress_message(node, &progress, silent_ms.get(&node).copied());
+        v1::NodeProgress { age_ms: age_ms.get(&node).copied(), ..message }
     };
     v1::Heartbeat {
         progress: progress.into_iter().map(message).collect(),
@@ -216,8 +218,10 @@ fn heartbeat_of(message: v1::Heartbeat) -> Result<Heartbeat, FrameError> {
         checkpoints,
     } = message;
     let silent_ms = progress.iter().filter_map(|p| Some((NodeId(p.node), p.silent_ms?)));
+    let age_ms = progress.iter().filter_map(|p| Some((NodeId(p.node), p.age_ms?)));
     Ok(Heartbeat {
         silent_ms: silent_ms.collect(),
+        age_ms: age_ms.collect(),
         progress: progress.iter().map(progress_of).collect(),
         digest: digest.map(digest_of).transpose()?,
         checkpoints: checkpoints.into_iter().map(digest_of).collect::<Result<_, _>>()?,

@@ -148,17 +148,11 @@ impl Node {
             || self.role == Role::Replica && self.bound_ms().is_some()
     }
 
-    /// Returns the age that half of the writers have proven, or a majority if the lease needs one.
-    /// Without a limit or such a proof, it returns [`Self::staleness_ms`].
+    /// Returns [`Self::staleness_ms`], or at a static replica the age that its limit applies to if
+    /// that is greater.
     pub fn reported_staleness_ms(&self, now: Timestamp) -> u64 {
-        let proven = self.bound_ms().and_then(|_| {
-            let is_majority = self.lease_witnesses() == Witnesses::Majority;
-            self.age_ms(if is_majority { Witnesses::Majority } else { Witnesses::Half }, now)
-        });
-        proven.unwrap_or_else(|| {
-            let static_ms = self.static_limit_ms().map_or(0, |_| self.level_age_ms(now));
-            self.staleness_ms(now).max(static_ms)
-        })
+        let static_ms = self.static_limit_ms().map_or(0, |_| self.level_age_ms(now));
+        self.staleness_ms(now).max(static_ms)
     }
 
     /// Returns the time since a replica with a limit was level with a writer.

@@ -44,7 +44,7 @@ pub use input::{Answer, Effect, Execute, Fence, Input, Refusal, WriterAddress};
 pub use joining::Joining;
 pub use node::Node;
 pub use replication::{
-    DigestState, NodeWait, Outcome as WaitOutcome, Piece, Scope, Snapshot, Stage,
+    DigestState, NodeWait, Obstacle, Outcome as WaitOutcome, Piece, Scope, Snapshot, Stage,
 };
 pub use scope::{ScopeError, parse_scope};
 pub use snapshot::Frozen;

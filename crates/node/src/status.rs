@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 
 use crdt::{NodeId, VersionVector};
 use model::{AccountId, Timestamp, UniqueId};
-use replication::{DigestState, Scope};
+use replication::{DigestState, Obstacle, Scope};
 
 use crate::{Node, Role, control::RosterEntry};
 
@@ -124,24 +124,34 @@ impl Node {
         self.identity.is_newer_than(&self.replication.progress_of(member).visible, account, id)
     }
 
-    /// Sets the time at which an earlier process of this node had news of every writer.
+    /// Sets the last time at which an earlier process of this node was level with every writer.
     pub fn set_last_contact(&mut self, at: Option<Timestamp>) {
         self.last_contact = at;
     }
 
-    /// Returns the time since this node had news of the writer that has been silent longest. It is
-    /// 0 at the only writer.
+    /// Returns the greatest [`Self::age_of`] among the writers. It is 0 at the only writer.
     pub fn staleness_ms(&self, now: Timestamp) -> u64 {
-        let unheard_ms =
-            self.since_start_ms(now).max(self.last_contact.map_or(0, |at| now.since_ms(at)));
         let writers = || self.replication.active_writers();
-        let silences = writers().filter(|writer| *writer != self.me).map(|writer| {
-            let heard_ms = self.replication.heard_ms(writer);
-            heard_ms.map_or(unheard_ms, |heard| now.since_ms(Timestamp::from_ms(heard)))
-        });
+        let ages = writers().filter(|writer| *writer != self.me).map(|it| self.age_of(it, now));
         let unknown = self.control.cluster_id().is_empty() || self.role == Role::Replica;
         let knows_no_writer = unknown && writers().next().is_none();
-        silences.max().unwrap_or(if knows_no_writer { unheard_ms } else { 0 })
+        ages.max().unwrap_or_else(|| if knows_no_writer { self.saved_age_ms(now) } else { 0 })
+    }
+
+    /// Returns the time since this node last had every write that another writer had.
+    pub fn age_of(&self, writer: NodeId, now: Timestamp) -> u64 {
+        let level = self.replication.level_ms(writer).map(Timestamp::from_ms);
+        level.map_or_else(|| self.saved_age_ms(now), |level| now.since_ms(level))
+    }
+
+    /// Returns the writers behind which this node stays although it hears them, with the reasons.
+    pub fn obstacles(&self, now: Timestamp) -> Vec<(NodeId, Obstacle)> {
+        let writers = self.replication.active_writers();
+        writers.filter_map(|it| Some((it, self.replication.obstacle(it, now.ms())?))).collect()
+    }
+
+    fn saved_age_ms(&self, now: Timestamp) -> u64 {
+        self.since_start_ms(now).max(self.last_contact.map_or(0, |at| now.since_ms(at)))
     }
 
     fn heard_ms(&self, node: NodeId, now: Timestamp) -> u64 {

@@ -12,11 +12,11 @@
 //!
 //! **Must not know:** what a snapshot holds, besides its version vector.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 
 use crdt::{VersionVector, dominates};
 
-use crate::{Effect, Fetch, Frame, NodeId, Piece, Replication, Snapshot};
+use crate::{Effect, Fetch, Frame, NodeId, Piece, Replication, Snapshot, window::WINDOW_BYTES_MIN};
 
 /// Bytes that are asked for at a time.
 pub const FETCH_BYTES: u64 = 256 << 10;
@@ -24,10 +24,16 @@ pub const FETCH_BYTES: u64 = 256 << 10;
 pub const FETCHES_AHEAD_MAX: u64 = 8;
 /// Pieces that a peer may ask for before it got any of them.
 pub const FETCHES_MAX: usize = 64;
+/// A piece that arrives within this time of the previous one doubles the length of later pieces.
+const PIECE_FAST_MS: u64 = 100;
+/// A piece that takes longer than this halves it.
+const PIECE_SLOW_MS: u64 = 1_000;
 
 #[derive(Debug)]
 pub(crate) struct Bootstrap {
     fetch_bytes: u64,
+    /// A further limit on a piece, so that one arrives in time over a slow link.
+    link_bytes: u64,
     /// The newest snapshot here, and up to which lsn it has the log's effect.
     own: Option<(Snapshot, u64)>,
     /// What peers offer, whose streams are open.
@@ -42,14 +48,23 @@ pub(crate) struct Bootstrap {
 impl Default for Bootstrap {
     fn default() -> Self {
         let (fetch_bytes, offers) = (FETCH_BYTES, BTreeMap::new());
-        Self { fetch_bytes, own: None, offers, partial: None, aside: None, fetching: None }
+        let link_bytes = FETCH_BYTES;
+        Self {
+            fetch_bytes,
+            link_bytes,
+            own: None,
+            offers,
+            partial: None,
+            aside: None,
+            fetching: None,
+        }
     }
 }
 
 impl Bootstrap {
     /// Goes back to what was put aside, if it is offered and nearer to its end.
     fn take_up_aside(&mut self) {
-        let Self { fetch_bytes: _, own: _, offers, partial, aside, fetching } = self;
+        let Self { fetch_bytes: _, link_bytes: _, own: _, offers, partial, aside, fetching } = self;
         let Some(begun @ (snapshot, _)) = *aside else { return };
         let left = |(snapshot, written): (Snapshot, u64)| snapshot.bytes.saturating_sub(written);
         let asked_for = fetching.as_ref().map(|fetching| (fetching.snapshot, 0));
@@ -68,6 +83,10 @@ struct Fetching {
     asked: u64,
     received: u64,
     written: u64,
+    /// The lengths of the pieces that were asked for and have not arrived.
+    lengths: VecDeque<u64>,
+    /// The time of the last piece, or of the first request.
+    piece_ms: u64,
     /// All of it is written, and is being read.
     finishing: bool,
 }
@@ -114,8 +133,9 @@ impl<P> Replication<P> {
     /// Begins to fetch, or goes on.
     pub(crate) fn fetch_on(&mut self) {
         self.bootstrap.take_up_aside();
-        let Bootstrap { fetch_bytes, offers, partial, fetching, .. } = &mut self.bootstrap;
-        let fetch_bytes = *fetch_bytes;
+        let Bootstrap { fetch_bytes, link_bytes, offers, partial, fetching, .. } =
+            &mut self.bootstrap;
+        let fetch_bytes = *fetch_bytes.min(link_bytes);
         if fetching.is_none() {
             let begun = partial.map(|(snapshot, _)| snapshot);
             let best = offers.iter().find(|(_, offer)| Some(**offer) == begun);
@@ -124,12 +144,13 @@ impl<P> Replication<P> {
             // Its end is asked for again, so that it is somebody's who is a member now.
             let written = written.min(snapshot.bytes.saturating_sub(1));
             let (asked, received) = (written, written);
-            let peer = *peer;
-            *fetching =
-                Some(Fetching { peer, snapshot, asked, received, written, finishing: false });
+            let (peer, lengths, piece_ms, finishing) = (*peer, VecDeque::new(), self.now_ms, false);
+            let begun =
+                Fetching { peer, snapshot, asked, received, written, lengths, piece_ms, finishing };
+            *fetching = Some(begun);
         }
         let Some(fetching) = fetching else { return };
-        let Fetching { peer, snapshot, asked, received: _, written, finishing } = fetching;
+        let Fetching { peer, snapshot, asked, written, lengths, finishing, .. } = fetching;
         let (peer, mut frames) = (*peer, Vec::new());
         if *written >= snapshot.bytes {
             if !std::mem::replace(finishing, true) {
@@ -142,6 +163,7 @@ impl<P> Replication<P> {
         {
             let length = fetch_bytes.min(snapshot.bytes - *asked);
             frames.push(Fetch { hash: snapshot.hash, offset: *asked, length });
+            lengths.push_back(length);
             *asked += length;
         }
         for fetch in frames {
@@ -181,7 +203,7 @@ impl<P> Replication<P> {
     pub(crate) fn piece(&mut self, peer: NodeId, piece: Piece) {
         let Piece { hash, offset, bytes } = piece;
         let Some(fetching) = &mut self.bootstrap.fetching else { return };
-        let Fetching { snapshot, received, .. } = fetching;
+        let Fetching { snapshot, received, lengths, piece_ms, .. } = fetching;
         // What was asked for before this stream, or before another snapshot, is not waited for.
         if fetching.peer != peer || snapshot.hash != hash || offset != *received {
             return;
@@ -189,12 +211,19 @@ impl<P> Replication<P> {
         if bytes.is_empty() {
             return self.snapshot_is_gone(peer, hash);
         }
-        let due = self.bootstrap.fetch_bytes.min(snapshot.bytes.saturating_sub(offset));
+        let due = lengths.pop_front().unwrap_or_default();
         if bytes.len() as u64 != due {
             return self.refuse_peer(peer, "it sent a snapshot chunk of the wrong length");
         }
         *received += due;
-        let snapshot = *snapshot;
+        let (snapshot, link_bytes) = (*snapshot, self.bootstrap.link_bytes);
+        let link_bytes = match self.now_ms.saturating_sub(std::mem::replace(piece_ms, self.now_ms))
+        {
+            ..PIECE_FAST_MS => link_bytes.max(2 * due),
+            PIECE_FAST_MS..PIECE_SLOW_MS => link_bytes,
+            PIECE_SLOW_MS.. => link_bytes / 2,
+        };
+        self.bootstrap.link_bytes = link_bytes.clamp(WINDOW_BYTES_MIN as u64, FETCH_BYTES);
         self.out.push(Effect::WriteSnapshot { snapshot, offset, bytes });
     }
 
@@ -280,7 +309,10 @@ impl<P> Replication<P> {
     /// A stream is gone, and with it what its peer offered.
     pub(crate) fn stop_fetching_from(&mut self, peer: NodeId) {
         self.bootstrap.offers.remove(&peer);
-        self.bootstrap.fetching.take_if(|fetching| fetching.peer == peer && !fetching.finishing);
+        let ended = self.bootstrap.fetching.take_if(|it| it.peer == peer && !it.finishing);
+        if ended.is_some_and(|it| self.now_ms.saturating_sub(it.piece_ms) > 2 * PIECE_SLOW_MS) {
+            self.bootstrap.link_bytes = WINDOW_BYTES_MIN as u64;
+        }
     }
 
     /// Lets go of the log's records up to `upto`, as far as all members have them on their disks;

@@ -167,6 +167,9 @@ pub struct Heartbeat {
     /// For how long the sender has not heard of those that it has streams to, in milliseconds. What
     /// it has by relay does not count: two nodes would tell each other of a third for ever.
     pub silent_ms: BTreeMap<NodeId, u64>,
+    /// For each other writer in `progress`: the milliseconds since the sender last had all of that
+    /// writer's writes, or the largest value for never.
+    pub age_ms: BTreeMap<NodeId, u64>,
     /// The sender's digest at some durable state of it.
     pub digest: Option<Digest>,
     /// The sender's new checkpoints ([`crate::Replication::note_checkpoint`]), oldest first.

@@ -13,7 +13,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crdt::{dominates, lag};
 
-use crate::{Effect, Frame, Heartbeat, NodeId, Progress, Replication};
+use crate::{Effect, Frame, Heartbeat, NodeId, Progress, Replication, quiet::HEARTBEAT_QUIET_MS};
 
 /// The least time between two heartbeats on a stream: where every write changes what everybody has,
 /// heartbeats would cost more than writes.
@@ -30,6 +30,7 @@ impl<P> Replication<P> {
         let Heartbeat {
             progress,
             silent_ms,
+            age_ms,
             digest,
             hlc: _,
             waits,
@@ -52,9 +53,11 @@ impl<P> Replication<P> {
         }
         let wants_more = wanted.iter().flatten().any(|node| !stream.wants(*node));
         stream.wanted = wanted;
+        stream.is_congested = stream.sender.window.is_slow();
         self.index.heard(peer, stream);
         let is_probed = echoes && std::mem::replace(&mut stream.probe_ms, probe_ms) < probe_ms;
         let is_echo = std::mem::replace(&mut stream.echo_ms, echo_ms) < echo_ms;
+        let is_reply = is_echo && echo_ms <= stream.asked_ms;
         for (_, progress) in progress.iter().filter(|(node, _)| *node == peer) {
             if self.exceeds_own_log(progress) {
                 return self.cut_off_by(peer);
@@ -62,6 +65,9 @@ impl<P> Replication<P> {
             if is_echo && !newcomer {
                 self.echoed(peer, echo_ms, progress);
             }
+        }
+        if is_reply {
+            self.note_reply((peer, echo_ms), &progress, &age_ms, &silent_ms);
         }
         let changed = self.note_progress(peer, progress, &silent_ms);
         if waits || newcomer || !changed.is_empty() {
@@ -72,6 +78,10 @@ impl<P> Replication<P> {
         self.pump(peer);
         if is_probed || wants_more {
             self.send_heartbeat(peer);
+            if let Some(stream) = self.streams.get_mut(&peer) {
+                stream.has_answered = is_probed;
+                self.index.update(peer, stream);
+            }
         }
         if changed.is_empty() {
             return;
@@ -126,7 +136,7 @@ impl<P> Replication<P> {
             if node == peer {
                 if let Some(stream) = self.streams.get_mut(&peer) {
                     // Not before it is durable there: what waits for its disk is in its memory.
-                    stream.sender.acknowledge(&progress.durable);
+                    stream.sender.acknowledge(&progress, self.now_ms);
                 }
                 self.peer_went_back(peer, &progress);
             }
@@ -223,10 +233,17 @@ impl<P> Replication<P> {
     }
 
     pub(crate) fn send_heartbeat(&mut self, peer: NodeId) {
+        let is_too_soon = |it: &crate::stream::Stream| {
+            it.is_congested && self.now_ms < it.beat_ms.saturating_add(HEARTBEAT_QUIET_MS)
+        };
+        if self.streams.get(&peer).is_some_and(is_too_soon) {
+            return;
+        }
         let (is_open, is_replica) = (self.is_open(peer), self.is_replica(peer));
+        let probe_ms = if is_open { self.probe_for(peer) } else { 0 };
         let (relayed, wanted) = (self.relayed_to(peer), Some(self.wanted_from(peer)));
         let Some(stream) = self.streams.get_mut(&peer) else { return };
-        stream.beat_ms = self.now_ms;
+        (stream.beat_ms, stream.has_answered) = (self.now_ms, false);
         let taken_in = stream.taken_in_ms.take().is_some();
         let is_news = std::mem::take(&mut stream.dirty) || taken_in;
         self.index.update(peer, stream);
@@ -236,7 +253,6 @@ impl<P> Replication<P> {
         }
         stream.told_waits = !self.waits.is_empty();
         let waits = stream.told_waits;
-        let probe_ms = if self.roster.is_origin(peer) { self.freshness.probe_ms } else { 0 };
         let echo_ms = stream.probe_ms;
         // A digest could start a repair at a replica before its subscription shows a fork.
         let (digest, checkpoints) = if is_replica && !stream.sender.is_subscribed() {
@@ -255,10 +271,12 @@ impl<P> Replication<P> {
             Some((*node, self.now_ms.saturating_sub(stream.heard_ms)))
         };
         let silent_ms = progress.iter().filter_map(|(node, _)| silence_ms(node)).collect();
+        let age_ms = self.ages_of(progress.iter().map(|(node, _)| *node));
         let (hlc, newcomer) = (self.hlc, self.is_newcomer);
         let heartbeat = Heartbeat {
             progress,
             silent_ms,
+            age_ms,
             digest,
             hlc,
             waits,

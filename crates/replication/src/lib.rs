@@ -19,6 +19,7 @@
 
 #![cfg_attr(not(test), deny(clippy::indexing_slicing, clippy::string_slice))]
 
+mod age;
 mod agreement;
 mod bootstrap;
 mod cut_off;
@@ -45,7 +46,9 @@ mod stream;
 mod stream_index;
 mod trust;
 mod wait;
+mod window;
 
+pub use age::Obstacle;
 pub use agreement::DigestState;
 pub use bootstrap::{FETCH_BYTES, FETCHES_AHEAD_MAX, FETCHES_MAX};
 pub use crdt::NodeId;

@@ -13,6 +13,7 @@ use thiserror::Error;
 use crate::{
     AskKept, Compare, Digest, DigestState, Frame, Item, NodeId, NodeWait, Outcome, Part, Progress,
     Roster, Snapshot,
+    age::Ages,
     agreement::{Digests, Kind},
     bootstrap::Bootstrap,
     early::Early,
@@ -40,6 +41,7 @@ pub struct Replication<P> {
     /// The roster's current and removed writers.
     pub(crate) origins: Vec<NodeId>,
     pub(crate) freshness: Freshness,
+    pub(crate) ages: Ages,
     pub(crate) leases: Leases,
     pub(crate) renewals: Renewals,
     /// The replicas that could follow a removed writer at a change of the writers, and its time.
@@ -266,6 +268,7 @@ impl<P> Replication<P> {
             roster: Roster::default(),
             origins: Vec::new(),
             freshness: Freshness::default(),
+            ages: Ages::default(),
             leases: Leases::default(),
             renewals: Renewals::default(),
             followed_until_ms: BTreeMap::new(),
@@ -369,6 +372,7 @@ impl<P> Replication<P> {
             }
             self.roster = roster;
             self.confirm_freshness();
+            self.confirm_ages();
             self.roster_changed();
             self.keep_voters();
             self.count_votes();
@@ -421,6 +425,7 @@ impl<P> Replication<P> {
         self.now_ms = now_ms;
         if self.log.persisted(lsn) {
             self.confirm_freshness();
+            self.confirm_ages();
             self.pump_all();
             self.own_progress_changed();
             self.check_waits_for(&[self.me]);

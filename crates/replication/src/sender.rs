@@ -1,17 +1,17 @@
-//! The sending half of a stream: a cursor in the log, and a window of unacknowledged bytes.
+//! The sending half of a stream: a cursor in the log, and a [`Window`] of unacknowledged records.
 //!
 //! **Invariants.** Only durable records are sent, in log order, each once a subscription. At most
 //! [`WINDOW_BYTES_MAX`] and at most [`WINDOW_BATCHES_MAX`] batches, each plus one read, are
-//! unacknowledged, so a slow peer costs no memory: the cursor waits, and what has left the recent
-//! records meanwhile is read from disk.
+//! unacknowledged, so a slow peer costs no memory: the cursor waits, and the sender reads older
+//! records from disk.
 //!
 //! **Must not know:** other streams.
 
-use std::{collections::VecDeque, sync::Arc};
+use std::sync::Arc;
 
-use crdt::{Dot, VersionVector, covers};
+use crdt::VersionVector;
 
-use crate::{Snapshot, Subscribe, join, log::Log};
+use crate::{Progress, Snapshot, Subscribe, join, log::Log, window::Window};
 
 /// Transactions in a batch, at most.
 pub const BATCH_ITEMS_MAX: usize = 128;
@@ -29,57 +29,12 @@ pub(crate) struct Sender {
     wanted: Option<Subscribe>,
     /// The lsn that is looked at next.
     cursor: u64,
-    window: Window,
+    pub(crate) window: Window,
     read: Read,
     /// What the peer is known to have on its disk.
     durable: VersionVector,
     /// The snapshot that was offered for this subscription.
     offered: Option<Snapshot>,
-}
-
-/// What is sent and not known to be on the peer's disk.
-#[derive(Debug, Default)]
-struct Window {
-    sent: VecDeque<Sent>,
-    bytes: usize,
-    batches: usize,
-}
-
-#[derive(Debug)]
-struct Sent {
-    dot: Dot,
-    bytes: usize,
-    ends_batch: bool,
-}
-
-impl Window {
-    fn is_full(&self) -> bool {
-        self.bytes >= WINDOW_BYTES_MAX || self.batches >= WINDOW_BATCHES_MAX
-    }
-
-    fn push(&mut self, dot: Dot, bytes: usize) {
-        self.bytes += bytes;
-        self.sent.push_back(Sent { dot, bytes, ends_batch: false });
-    }
-
-    /// What was pushed last is its batch's last.
-    fn end_batch(&mut self) {
-        if let Some(last) = self.sent.back_mut() {
-            last.ends_batch = true;
-            self.batches += 1;
-        }
-    }
-
-    fn acknowledge(&mut self, durable: &VersionVector) {
-        while let Some(Sent { dot, bytes, ends_batch }) = self.sent.front() {
-            if !covers(durable, dot) {
-                break;
-            }
-            self.bytes -= bytes;
-            self.batches -= usize::from(*ends_batch);
-            self.sent.pop_front();
-        }
-    }
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -114,24 +69,24 @@ impl Sender {
         self.wanted.as_ref().is_some_and(|wanted| wanted.exclude.contains(&node))
     }
 
-    pub(crate) fn subscribe(&mut self, subscribe: Subscribe, log: &Log) {
+    pub(crate) fn subscribe(&mut self, mut subscribe: Subscribe, log: &Log, now_ms: u64) {
         let known = self.wanted.as_ref().map_or(0, |wanted| wanted.generation);
         if subscribe.generation <= known {
             return;
         }
+        self.window.restart(now_ms).for_each(|dot| crdt::advance(&mut subscribe.have, dot));
         self.cursor = log.rewind(&subscribe.have, &subscribe.exclude);
         if log.lacks_base(&subscribe.have, &subscribe.exclude) {
             self.cursor = 0;
         }
         self.offered = None;
-        self.window = Window::default();
         self.wanted = Some(subscribe);
     }
 
-    /// The peer has these on its disk.
-    pub(crate) fn acknowledge(&mut self, durable: &VersionVector) {
-        self.durable.clone_from(durable);
-        self.window.acknowledge(durable);
+    /// Records the peer's own report.
+    pub(crate) fn acknowledge(&mut self, peer: &Progress, now_ms: u64) {
+        self.durable.clone_from(&peer.durable);
+        self.window.acknowledge(peer, now_ms);
     }
 
     pub(crate) fn retry_read(&mut self) {
@@ -155,7 +110,7 @@ impl Sender {
         log.lacks_base(&have, &wanted.exclude)
     }
 
-    pub(crate) fn step(&mut self, log: &Log) -> Step {
+    pub(crate) fn step(&mut self, log: &Log, now_ms: u64) -> Step {
         let Some(wanted) = &self.wanted else { return Step::Rest };
         if self.is_behind(wanted, log) {
             return Step::Offer;
@@ -165,7 +120,7 @@ impl Sender {
         }
         let mut batch = Vec::new();
         let mut bytes = 0;
-        while batch.len() < BATCH_ITEMS_MAX && bytes < BATCH_BYTES_MAX {
+        while batch.len() < BATCH_ITEMS_MAX && bytes < self.window.share(BATCH_BYTES_MAX) {
             let next = log.next_wanted(self.cursor, &wanted.have, &wanted.exclude);
             let Some((lsn, dot)) = next else {
                 self.cursor = self.cursor.max(log.durable_lsn().saturating_add(1));
@@ -175,7 +130,7 @@ impl Sender {
             let Some(record) = log.recent(lsn) else { break };
             bytes += record.len();
             batch.push(Arc::clone(record));
-            self.window.push(dot, record.len());
+            self.window.push(dot, record.len(), now_ms);
             self.cursor = lsn.saturating_add(1);
         }
         if !batch.is_empty() {
@@ -195,6 +150,7 @@ impl Sender {
         &mut self,
         records: Vec<(u64, Arc<[u8]>)>,
         log: &Log,
+        now_ms: u64,
     ) -> Vec<Vec<Arc<[u8]>>> {
         let from = self.cursor;
         let mut batches: Vec<Vec<Arc<[u8]>>> = Vec::new();
@@ -220,10 +176,10 @@ impl Sender {
                     self.window.end_batch();
                 }
                 batches.push(Vec::new());
-                room = BATCH_BYTES_MAX;
+                room = self.window.share(BATCH_BYTES_MAX);
             }
             room = room.saturating_sub(record.len());
-            self.window.push(dot, record.len());
+            self.window.push(dot, record.len(), now_ms);
             if let Some(batch) = batches.last_mut() {
                 batch.push(record);
             }

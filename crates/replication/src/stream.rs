@@ -12,14 +12,16 @@ use crdt::{Dot, VersionVector};
 use tracing::debug;
 
 use crate::{
-    Effect, Frame, HEARTBEAT_AWAITED_MS, HEARTBEAT_COALESCE_MS, HEARTBEAT_IDLE_MS, Hello, NodeId,
-    READ_BYTES_MAX, Replication, Subscribe,
+    BATCH_BYTES_MAX, Effect, Frame, HEARTBEAT_AWAITED_MS, HEARTBEAT_COALESCE_MS, HEARTBEAT_IDLE_MS,
+    Hello, NodeId, READ_BYTES_MAX, Replication, Subscribe,
     quiet::HEARTBEAT_QUIET_MS,
     sender::{Sender, Step},
 };
 
 /// A stream on which nothing was heard for so long is closed; a living one has heartbeats.
 pub const SILENCE_MS_MAX: u64 = 5_000;
+/// A full batch that takes longer than this shows that the sender's window is far too large.
+const BATCH_MS_MAX: u64 = 900;
 
 #[derive(Debug)]
 pub(crate) struct Stream {
@@ -39,6 +41,10 @@ pub(crate) struct Stream {
     pub(crate) beat_ms: u64,
     /// Whether idle heartbeats have the pace of a quiet node.
     pub(crate) is_slowed: bool,
+    /// Whether the link is so slow that every heartbeat has that pace.
+    pub(crate) is_congested: bool,
+    /// Whether the last heartbeat answered a probe.
+    pub(crate) has_answered: bool,
     /// The time under which the index lists this stream's next heartbeat.
     pub(crate) indexed_ms: Option<u64>,
     /// Whether somebody waits at the peer for what others have.
@@ -52,10 +58,14 @@ pub(crate) struct Stream {
     pub(crate) told_waits: bool,
     /// Whether transactions from it were dropped, so that it must be asked again.
     pub(crate) dropped: bool,
+    /// Whether the last batch took longer than [`BATCH_MS_MAX`].
+    was_batch_slow: bool,
     /// Pieces of a snapshot that the peer asked for and did not get.
     pub(crate) fetches: usize,
     /// The peer's newest freshness probe.
     pub(crate) probe_ms: u64,
+    /// The newest probe of this node on this stream.
+    pub(crate) asked_ms: u64,
     /// The newest probe of this node that the peer has answered.
     pub(crate) echo_ms: u64,
     /// The number of checkpoints that this node had taken at its last heartbeat.
@@ -72,15 +82,27 @@ impl Stream {
         self.wanted.as_ref().is_none_or(|wanted| wanted.contains(&node))
     }
 
+    /// Records a frame's arrival. Returns true for the second slow, full batch in a row.
+    fn hear<P>(&mut self, now_ms: u64, frame: &Frame<crate::Item<P>>) -> bool {
+        let took_ms = now_ms.saturating_sub(std::mem::replace(&mut self.heard_ms, now_ms));
+        let Frame::Batch(items) = frame else { return false };
+        let bytes = || items.iter().skip(1).map(|item| item.bytes.len()).sum::<usize>();
+        let is_slow = took_ms > BATCH_MS_MAX && bytes() >= BATCH_BYTES_MAX / 4;
+        std::mem::replace(&mut self.was_batch_slow, is_slow) && is_slow
+    }
+
     /// When a heartbeat is due.
     pub(crate) fn due_ms(&self) -> u64 {
         let news_ms = if self.dirty { Some(self.beat_ms) } else { self.taken_in_ms };
         let coalesce_ms =
             if self.is_awaited { HEARTBEAT_AWAITED_MS } else { HEARTBEAT_COALESCE_MS };
+        let idle_ms = if self.is_slowed { HEARTBEAT_QUIET_MS } else { HEARTBEAT_IDLE_MS };
         let (since_ms, after) = match news_ms {
+            _ if self.is_congested => (self.beat_ms, HEARTBEAT_QUIET_MS),
             Some(news_ms) => (news_ms.max(self.beat_ms), coalesce_ms),
-            None if self.is_slowed => (self.beat_ms, HEARTBEAT_QUIET_MS),
-            None => (self.beat_ms, HEARTBEAT_IDLE_MS),
+            // The peer's next probe comes after `idle_ms`, and the answer replaces this heartbeat.
+            None if self.has_answered => (self.beat_ms, idle_ms + idle_ms / 10),
+            None => (self.beat_ms, idle_ms),
         };
         since_ms.saturating_add(after)
     }
@@ -95,6 +117,12 @@ pub(crate) struct Link {
     pub(crate) told_durable: Option<VersionVector>,
     /// Since when there is no stream; unset if there never was one.
     pub(crate) down_since_ms: Option<u64>,
+    /// The time of the last frame from the node itself.
+    pub(crate) frame_ms: Option<u64>,
+    /// The time of the last such frame that carried data.
+    pub(crate) data_ms: Option<u64>,
+    /// The time of the first frame after the last long silence.
+    pub(crate) talks_since_ms: Option<u64>,
 }
 
 impl<P> Replication<P> {
@@ -122,14 +150,18 @@ impl<P> Replication<P> {
             taken_in_ms: None,
             beat_ms: now_ms,
             is_slowed: false,
+            is_congested: false,
+            has_answered: false,
             indexed_ms: None,
             is_awaited: false,
             awaited_lsn: None,
             is_newcomer: None,
             told_waits: false,
             dropped: false,
+            was_batch_slow: false,
             fetches: 0,
             probe_ms: 0,
+            asked_ms: 0,
             echo_ms: 0,
             checkpoints_sent: self.digests.checkpoints_taken,
             wanted: Some(BTreeSet::new()),
@@ -165,9 +197,9 @@ impl<P> Replication<P> {
         if stream.session != session {
             return self.take();
         }
-        stream.heard_ms = now_ms;
-        self.links.entry(peer).or_default().heard_ms = Some(now_ms);
+        let is_flooded = stream.hear(now_ms, &frame);
         let greeted = stream.epoch.is_some();
+        self.note_frame(peer, frame.is_data());
         if greeted && frame.is_data() && !self.roster.is_origin(peer) {
             self.refuse_peer(peer, "it sent data, and only writers may send data");
             return self.take();
@@ -194,13 +226,17 @@ impl<P> Replication<P> {
                 let claims = self.claims(peer, &subscribe);
                 if let Some(stream) = self.streams.get_mut(&peer) {
                     stream.claims = claims;
-                    stream.sender.subscribe(subscribe, &self.log);
+                    stream.sender.subscribe(subscribe, &self.log, now_ms);
                 }
                 self.pump(peer);
             }
             Frame::Batch(items) => {
                 self.batch(peer, items);
                 self.repair_on();
+                if is_flooded {
+                    // Only a new stream is rid of the queue, and its window starts small.
+                    self.close(peer, "the link is too slow for the data that waits for it");
+                }
             }
             Frame::Heartbeat(heartbeat) => self.heartbeat(peer, heartbeat),
             Frame::Offer(snapshot) => self.offered(peer, snapshot),
@@ -237,7 +273,7 @@ impl<P> Replication<P> {
         if let Some(stream) = self.streams.get_mut(&peer)
             && stream.session == session
         {
-            for batch in stream.sender.records(records, &self.log) {
+            for batch in stream.sender.records(records, &self.log, now_ms) {
                 self.out.push(Effect::Send { peer, session, frame: Frame::Batch(batch) });
             }
             self.pump(peer);
@@ -399,7 +435,7 @@ impl<P> Replication<P> {
         let Some(stream) = self.streams.get_mut(&peer) else { return };
         let session = stream.session;
         loop {
-            match stream.sender.step(&self.log) {
+            match stream.sender.step(&self.log, self.now_ms) {
                 Step::Send(batch) => {
                     let frame = Frame::Batch(batch);
                     self.out.push(Effect::Send { peer, session, frame });
@@ -409,7 +445,7 @@ impl<P> Replication<P> {
                         peer,
                         session,
                         from_lsn: lsn,
-                        max_bytes: READ_BYTES_MAX,
+                        max_bytes: stream.sender.window.share(READ_BYTES_MAX),
                     });
                     return;
                 }

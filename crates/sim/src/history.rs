@@ -104,7 +104,9 @@ impl History {
             F::Heartbeat(heartbeat) => {
                 let mut news =
                     v1::Heartbeat { hlc: 0, probe_ms: 0, echo_ms: 0, ..heartbeat.clone() };
-                news.progress.iter_mut().for_each(|told| told.silent_ms = None);
+                news.progress
+                    .iter_mut()
+                    .for_each(|told| (told.silent_ms, told.age_ms) = (None, None));
                 if self.told.get(&(from, to)) == Some(&news) {
                     return None;
                 }

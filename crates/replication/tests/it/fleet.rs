@@ -22,9 +22,10 @@ mod tests {
     #[test]
     fn a_replica_follows_other_replicas_only_while_it_waits() {
         let mut fleet = Fleet::new(20, |_, _| true);
-        let idle = fleet.run(1_000);
+        // A multiple of the periods between writers, and between a replica and a writer.
+        let idle = fleet.run(2_200);
         assert!(fleet.write_and_wait_at(4));
-        assert_eq!(fleet.run(1_000), idle);
+        assert_eq!(fleet.run(2_200), idle);
         assert!(!fleet.knows_of_write(5, 6));
     }
 

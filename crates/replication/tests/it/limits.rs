@@ -60,6 +60,18 @@ mod tests {
         machine
     }
 
+    /// As [`connected`], after the peer's quick acknowledgement of the first record has opened the
+    /// whole window.
+    fn at_full_window() -> Machine {
+        let mut machine = connected();
+        machine.frame(0, PEER, 1, subscribe(1, vector(&[])));
+        append(&mut machine, 1, WINDOW_BYTES_MAX / 8);
+        machine.persisted(0, 1);
+        let durable = Progress { durable: vector(&[(ME, 1)]), ..Progress::default() };
+        machine.frame(0, PEER, 1, heartbeat(durable, None));
+        machine
+    }
+
     fn append(machine: &mut Machine, count: u64, bytes: usize) {
         let record: Arc<[u8]> = vec![0; bytes].into();
         for _ in 0..count {
@@ -96,8 +108,7 @@ mod tests {
 
     #[test]
     fn a_batch_is_full_at_its_limit() {
-        let mut machine = connected();
-        machine.frame(0, PEER, 1, subscribe(1, vector(&[])));
+        let mut machine = at_full_window();
         append(&mut machine, BATCH_ITEMS_MAX as u64 + 1, 10);
         assert_eq!(batches(&machine.persisted(0, u64::MAX)), [BATCH_ITEMS_MAX, 1]);
     }
@@ -118,14 +129,13 @@ mod tests {
     fn the_window_closes_at_its_limit_and_what_the_peer_has_on_its_disk_opens_it() {
         let record = 1 << 18;
         let full = WINDOW_BYTES_MAX / record;
-        let mut machine = connected();
-        machine.frame(0, PEER, 1, subscribe(1, vector(&[])));
+        let mut machine = at_full_window();
         append(&mut machine, full as u64 + 2, record);
         assert_eq!(batches(&machine.persisted(0, u64::MAX)).len(), full);
         assert_eq!(batches(&machine.tick(1)), []);
-        let received = Progress { received: vector(&[(ME, 1)]), ..Progress::default() };
+        let received = Progress { received: vector(&[(ME, 2)]), ..Progress::default() };
         assert_eq!(batches(&machine.frame(1, PEER, 1, heartbeat(received.clone(), None))), []);
-        let durable = Progress { durable: vector(&[(ME, 1)]), ..received };
+        let durable = Progress { durable: vector(&[(ME, 2)]), ..received };
         assert_eq!(batches(&machine.frame(1, PEER, 1, heartbeat(durable, None))), [1]);
     }
 
@@ -152,15 +162,15 @@ mod tests {
     fn what_is_not_recent_is_read_from_the_log_within_the_window() {
         let record = 1 << 17;
         let count = (RECENT_BYTES_MAX / record) as u64 * 2;
-        let mut machine = connected();
+        let mut machine = at_full_window();
         append(&mut machine, count, record);
-        machine.persisted(0, count);
-        let mut effects = machine.frame(0, PEER, 1, subscribe(1, vector(&[])));
+        let mut effects = machine.persisted(0, count + 1);
+        effects.retain(|effect| matches!(effect, Effect::ReadLog { .. }));
         let mut sent = 0;
         let mut reads = 0;
         while sent < count {
             let [Effect::ReadLog { from_lsn, max_bytes, .. }] = effects.as_slice() else { break };
-            assert_eq!((*from_lsn, *max_bytes), (sent + 1, READ_BYTES_MAX));
+            assert_eq!((*from_lsn, *max_bytes), (sent + 2, READ_BYTES_MAX));
             reads += 1;
             let bytes: Arc<[u8]> = vec![0; record].into();
             let records = (*from_lsn..*from_lsn + 2).map(|lsn| (lsn, Arc::clone(&bytes)));

@@ -7,6 +7,7 @@ mod gap;
 mod kept;
 mod lease;
 mod limits;
+mod links;
 mod quiet;
 mod repair;
 mod sim;

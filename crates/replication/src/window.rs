@@ -1,0 +1,152 @@
+//! The records that a stream has sent and its peer has not acknowledged.
+//!
+//! A window starts small, and grows while its records arrive in time. On a slow link it holds about
+//! a second of data, so that heartbeats and Raft still pass and no stream looks silent.
+//!
+//! **Invariants.** An empty window has room for one record of any length. A slow disk at the peer
+//! does not shrink the window.
+//!
+//! **Must not know:** which records the peer wants.
+
+use std::collections::VecDeque;
+
+use crdt::{Dot, covers};
+
+use crate::{BATCH_BYTES_MAX, Progress, SILENCE_MS_MAX, WINDOW_BATCHES_MAX, WINDOW_BYTES_MAX};
+
+/// The first and smallest limit: half a second at 64 kbit/s.
+pub(crate) const WINDOW_BYTES_MIN: usize = 4 << 10;
+/// The time that records may queue in the network, beyond a round trip.
+const QUEUE_MS: u64 = 1_000;
+/// The most that the limit grows in one round trip, as a multiple of the delivered bytes.
+const GROWTH_MAX: usize = 8;
+
+#[derive(Debug)]
+pub(crate) struct Window {
+    sent: VecDeque<Sent>,
+    /// The number of the oldest records that the peer has in memory.
+    arrived: usize,
+    bytes: usize,
+    batches: usize,
+    limit: usize,
+    /// The bytes that the peer has acknowledged on this stream.
+    acknowledged: usize,
+    /// The shortest [`Sent::delay_ms`], but at most [`QUEUE_MS`].
+    round_trip_ms: u64,
+    /// The time at which the oldest record was first sent, if the window has restarted since.
+    first_sent_ms: Option<u64>,
+    /// The time of the first late acknowledgement, until one is in time again.
+    late_ms: Option<u64>,
+    was_slow: bool,
+}
+
+#[derive(Debug)]
+struct Sent {
+    dot: Dot,
+    bytes: usize,
+    ends_batch: bool,
+    at_ms: u64,
+    /// [`Window::acknowledged`] at that time.
+    acknowledged: usize,
+    /// The time until the peer reported the record as received; 0 before.
+    delay_ms: u64,
+}
+
+impl Default for Window {
+    fn default() -> Self {
+        Self {
+            sent: VecDeque::new(),
+            arrived: 0,
+            bytes: 0,
+            batches: 0,
+            limit: WINDOW_BYTES_MIN,
+            acknowledged: 0,
+            round_trip_ms: QUEUE_MS,
+            first_sent_ms: None,
+            late_ms: None,
+            was_slow: false,
+        }
+    }
+}
+
+impl Window {
+    pub(crate) fn is_full(&self) -> bool {
+        self.bytes >= self.limit || self.batches >= WINDOW_BATCHES_MAX
+    }
+
+    /// Returns the bytes that one batch or one read of the log may have, at most `bytes_max`.
+    pub(crate) fn share(&self, bytes_max: usize) -> usize {
+        bytes_max.min(self.limit / 4)
+    }
+
+    /// Whether records wait for a link that is so slow that heartbeats would take much of it.
+    pub(crate) fn is_slow(&self) -> bool {
+        self.was_slow && !self.sent.is_empty()
+    }
+
+    pub(crate) fn push(&mut self, dot: Dot, bytes: usize, at_ms: u64) {
+        self.bytes += bytes;
+        let (acknowledged, ends_batch) = (self.acknowledged, false);
+        self.sent.push_back(Sent { dot, bytes, ends_batch, at_ms, acknowledged, delay_ms: 0 });
+    }
+
+    /// Marks the last record as the end of its batch.
+    pub(crate) fn end_batch(&mut self) {
+        if let Some(last) = self.sent.back_mut() {
+            last.ends_batch = true;
+            self.batches += 1;
+        }
+    }
+
+    /// Starts again for a new subscription, and returns the records that need no second copy. On a
+    /// slow link, the peer asks again merely because they are still on their way.
+    pub(crate) fn restart(&mut self, now_ms: u64) -> impl Iterator<Item = Dot> {
+        let oldest_ms = self.sent.front().map(|sent| sent.at_ms);
+        let is_overdue = |at_ms: u64| now_ms.saturating_sub(at_ms) >= SILENCE_MS_MAX;
+        if !self.was_slow || oldest_ms.is_some_and(is_overdue) {
+            self.first_sent_ms = oldest_ms.and(self.first_sent_ms).or(oldest_ms);
+            (self.sent, self.arrived, self.bytes, self.batches) = (VecDeque::new(), 0, 0, 0);
+        }
+        self.sent.iter().map(|sent| sent.dot)
+    }
+
+    pub(crate) fn acknowledge(&mut self, peer: &Progress, now_ms: u64) {
+        let (was_full, first_sent_ms) = (self.is_full(), self.first_sent_ms);
+        let has = |dot: &Dot| covers(&peer.received, dot) || covers(&peer.durable, dot);
+        while let Some(sent) = self.sent.get_mut(self.arrived).filter(|sent| has(&sent.dot)) {
+            sent.delay_ms = now_ms.saturating_sub(first_sent_ms.unwrap_or(sent.at_ms));
+            (self.arrived, self.first_sent_ms) = (self.arrived + 1, None);
+        }
+        let mut newest = None;
+        while let Some(sent) = self.sent.pop_front_if(|sent| covers(&peer.durable, &sent.dot)) {
+            self.arrived -= 1;
+            self.bytes -= sent.bytes;
+            self.batches -= usize::from(sent.ends_batch);
+            self.acknowledged = self.acknowledged.wrapping_add(sent.bytes);
+            newest = Some(sent);
+        }
+        let Some(sent) = newest else { return };
+        self.set_limit(&sent, now_ms);
+        self.was_slow = (was_full || self.was_slow)
+            && self.limit < BATCH_BYTES_MAX
+            && sent.delay_ms > QUEUE_MS * 3 / 4;
+    }
+
+    /// Sets the limit from the rate at which the peer took records while `sent` was under way.
+    fn set_limit(&mut self, sent: &Sent, now_ms: u64) {
+        let delay_ms = sent.delay_ms.max(1);
+        self.round_trip_ms = self.round_trip_ms.min(delay_ms);
+        let wanted_ms = self.round_trip_ms + QUEUE_MS;
+        let delivered = self.acknowledged.wrapping_sub(sent.acknowledged);
+        let fitting = (delivered as u64).saturating_mul(wanted_ms) / delay_ms;
+        let fitting = usize::try_from(fitting).unwrap_or(usize::MAX);
+        let fitting = fitting.min(delivered.saturating_mul(GROWTH_MAX));
+        if delay_ms <= wanted_ms {
+            (self.limit, self.late_ms) = (self.limit.max(fitting), None);
+        } else if sent.at_ms >= *self.late_ms.get_or_insert(now_ms) {
+            // One pause of the peer delays all records that are under way, but no later one.
+            self.limit = fitting;
+        }
+        self.limit = self.limit.clamp(WINDOW_BYTES_MIN, WINDOW_BYTES_MAX);
+    }
+}

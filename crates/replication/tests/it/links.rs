@@ -1,0 +1,269 @@
+//! A node's age and progress behind links that are narrow, or that lose large packets.
+
+#[cfg(test)]
+mod tests {
+    use std::{
+        collections::{BTreeMap, VecDeque},
+        sync::Arc,
+    };
+
+    use crdt::{Dot, NodeId, VersionVector};
+    use replication::{
+        Effect, Frame, Item, Member, MemberState, Obstacle, Replication, Role, Roster,
+    };
+
+    /// The node behind the link. Writer 1 makes every write.
+    const FAR: u32 = 3;
+    const STEP_MS: u64 = 10;
+    const PAIRS: [(u32, u32); 3] = [(1, 2), (1, FAR), (2, FAR)];
+
+    #[derive(Clone, Copy, PartialEq)]
+    enum Link {
+        Wide,
+        Cut,
+        /// Only the link to writer 1 is cut.
+        Detour,
+        /// The streams towards the far node share this many kbit/s.
+        Narrow(usize),
+        /// A frame of more than 1,400 bytes never reaches the far node.
+        SmallPackets,
+    }
+
+    /// A frame, and its bytes that have not passed the link.
+    type Queued = (Frame<Arc<[u8]>>, usize);
+
+    struct Site {
+        now_ms: u64,
+        link: Link,
+        nodes: BTreeMap<u32, Replication<()>>,
+        sessions: BTreeMap<(u32, u32), u64>,
+        wires: BTreeMap<(u32, u32), VecDeque<Queued>>,
+        /// Each write's time and bytes, which begin with its sequence number.
+        writes: Vec<(u64, Arc<[u8]>)>,
+        closed: usize,
+    }
+
+    #[test]
+    fn heartbeats_without_data_do_not_reset_the_age() {
+        let mut site = Site::new();
+        site.link = Link::SmallPackets;
+        site.write(1, 2_000);
+        site.run(75_000);
+        assert!(site.closed > 10, "each new stream delivers a heartbeat, and then stalls");
+        assert!(site.age_ms() >= 75_000);
+        assert_eq!(site.obstacle(), Some(Obstacle::NoData));
+        site.link = Link::Wide;
+        site.run(1_000);
+        assert!(site.age_ms() < 600);
+        assert_eq!(site.obstacle(), None);
+    }
+
+    #[test]
+    fn a_narrow_link_makes_progress_on_one_stream() {
+        for (kbit, writes) in [(64, 135), (256, 500), (2_000, 2_000)] {
+            let mut site = Site::new();
+            site.link = Link::Cut;
+            site.write(writes, 2_000);
+            site.run(10_000);
+            (site.link, site.closed) = (Link::Narrow(kbit), 0);
+            // Both writers may send each transaction.
+            let fitting_ms = 3 * 8 * 2_000 * writes as u64 / kbit as u64;
+            site.run(12_000);
+            if kbit < 1_000 {
+                assert_eq!(site.obstacle(), Some(Obstacle::SlowLink), "{kbit} kbit/s");
+            }
+            site.run(fitting_ms - 12_000);
+            assert_eq!((site.lag(), site.closed), (0, 0), "{kbit} kbit/s");
+            assert!(site.age_ms() < 5_000, "{kbit} kbit/s");
+        }
+    }
+
+    #[test]
+    fn a_link_that_narrows_under_a_full_window_recovers() {
+        for kbit in [64, 256, 600] {
+            let mut site = Site::new();
+            site.write(4_000, 2_000);
+            site.run(2_000);
+            assert_eq!(site.lag(), 0, "a wide link soon has the whole window");
+            site.link = Link::Narrow(kbit);
+            site.write(300, 2_000);
+            site.run(10_000 + 3 * 8 * 600_000 / kbit as u64);
+            assert_eq!(site.lag(), 0, "{kbit} kbit/s");
+            assert!(site.age_ms() < 5_000, "{kbit} kbit/s");
+        }
+    }
+
+    #[test]
+    fn a_writer_without_a_direct_link_has_its_age_by_relay() {
+        let mut site = Site::new();
+        site.link = Link::Detour;
+        site.run(20_000);
+        site.write(1, 100);
+        site.run(1_000);
+        assert!(site.age_ms() < 1_200);
+        assert_eq!((site.lag(), site.obstacle()), (0, None));
+    }
+
+    impl Site {
+        fn new() -> Self {
+            let member =
+                Member { role: Role::Writer, state: MemberState::Active, region: String::new() };
+            let members: BTreeMap<_, _> =
+                (1..=FAR).map(|it| (NodeId(it), member.clone())).collect();
+            let node = |id| {
+                let mut node = Replication::new(NodeId(id), "c".into());
+                node.set_roster(0, Roster { epoch: 1, members: members.clone() });
+                (id, node)
+            };
+            let mut site = Self {
+                now_ms: 1_000,
+                link: Link::Wide,
+                nodes: (1..=FAR).map(node).collect(),
+                sessions: BTreeMap::new(),
+                wires: BTreeMap::new(),
+                writes: Vec::new(),
+                closed: 0,
+            };
+            site.run(1_000);
+            site
+        }
+
+        fn lag(&self) -> usize {
+            self.writes.len() - self.nodes[&FAR].durable().get(&NodeId(1)) as usize
+        }
+
+        fn age_ms(&self) -> u64 {
+            self.now_ms - self.nodes[&FAR].level_ms(NodeId(1)).unwrap_or_default()
+        }
+
+        fn obstacle(&self) -> Option<Obstacle> {
+            self.nodes[&FAR].obstacle(NodeId(1), self.now_ms)
+        }
+
+        fn write(&mut self, count: usize, length: usize) {
+            for _ in 0..count {
+                let mut bytes = (self.writes.len() as u64 + 1).to_be_bytes().to_vec();
+                bytes.resize(length, 0);
+                let Item { dot, deps, bytes, .. } = item(bytes.into());
+                self.nodes.get_mut(&1).unwrap().append(dot, &deps, bytes.clone());
+                self.writes.push((self.now_ms, bytes));
+            }
+        }
+
+        /// Also asserts that the far node never understates the age of a write that it lacks.
+        fn run(&mut self, ms: u64) {
+            for _ in 0..ms / STEP_MS {
+                self.now_ms += STEP_MS;
+                self.connect();
+                for node in 1..=FAR {
+                    self.input(node, |it, now_ms| it.persisted(now_ms, it.applied_lsn()));
+                    self.input(node, Replication::tick);
+                }
+                self.deliver();
+                if let Some((at_ms, _)) = self.writes.get(self.writes.len() - self.lag()) {
+                    assert!(self.age_ms() >= self.now_ms - at_ms);
+                }
+            }
+        }
+
+        fn is_cut(&self, (one, other): (u32, u32)) -> bool {
+            let (low, high) = (one.min(other), one.max(other));
+            high == FAR && (self.link == Link::Cut || self.link == Link::Detour && low == 1)
+        }
+
+        fn connect(&mut self) {
+            for (one, other) in PAIRS {
+                if !self.sessions.contains_key(&(one, other)) && !self.is_cut((one, other)) {
+                    let session = self.now_ms;
+                    self.sessions.insert((one, other), session);
+                    self.input(one, |it, now_ms| it.peer_up(now_ms, NodeId(other), session));
+                    self.input(other, |it, now_ms| it.peer_up(now_ms, NodeId(one), session));
+                }
+            }
+        }
+
+        fn deliver(&mut self) {
+            let is_busy = |from| self.wires.get(&(from, FAR)).is_some_and(|it| !it.is_empty());
+            let sharing = (usize::from(is_busy(1)) + usize::from(is_busy(2))).max(1);
+            for (from, to) in PAIRS.into_iter().flat_map(|(a, b)| [(a, b), (b, a)]) {
+                let (link, is_cut) = (self.link, self.is_cut((from, to)));
+                let mut room = match link {
+                    Link::Narrow(kbit) if to == FAR => kbit * STEP_MS as usize / 8 / sharing,
+                    Link::Wide
+                    | Link::Cut
+                    | Link::Detour
+                    | Link::Narrow(_)
+                    | Link::SmallPackets => {
+                        if is_cut {
+                            0
+                        } else {
+                            usize::MAX
+                        }
+                    }
+                };
+                while let Some((_, left)) = self.wires.entry((from, to)).or_default().front_mut() {
+                    if link == Link::SmallPackets && to == FAR && *left > 1_400 {
+                        break;
+                    }
+                    let passed = room.min(*left);
+                    (room, *left) = (room - passed, *left - passed);
+                    if *left > 0 {
+                        break;
+                    }
+                    let (frame, _) = self.wires.get_mut(&(from, to)).unwrap().pop_front().unwrap();
+                    let session = self.sessions[&(from.min(to), from.max(to))];
+                    self.input(to, |it, now| it.frame(now, NodeId(from), session, decode(frame)));
+                }
+            }
+        }
+
+        fn input(&mut self, at: u32, input: impl FnOnce(&mut Replication<()>, u64) -> Effects) {
+            let effects = input(self.nodes.get_mut(&at).unwrap(), self.now_ms);
+            self.perform(at, effects);
+        }
+
+        fn perform(&mut self, at: u32, effects: Effects) {
+            for effect in effects {
+                let pair = |peer: NodeId| (at.min(peer.0), at.max(peer.0));
+                if let Effect::Send { peer, frame, .. } = effect {
+                    let data = if let Frame::Batch(it) = &frame { it.concat().len() } else { 0 };
+                    if self.sessions.contains_key(&pair(peer)) {
+                        self.wires.entry((at, peer.0)).or_default().push_back((frame, 250 + data));
+                    }
+                } else if let Effect::CloseStream { peer, session, .. } = effect {
+                    self.closed += 1;
+                    self.sessions.remove(&pair(peer));
+                    self.wires.retain(|&(from, to), _| (from.min(to), from.max(to)) != pair(peer));
+                    self.input(peer.0, |it, now_ms| it.peer_down(now_ms, NodeId(at), session));
+                } else if let Effect::ReadLog { peer, session, from_lsn, max_bytes } = effect {
+                    let records = (1..).zip(self.writes.iter().map(|(_, bytes)| bytes.clone()));
+                    let records = records.skip(from_lsn as usize - 1).take(1 + max_bytes / 2_000);
+                    let records = records.collect();
+                    self.input(at, |it, now_ms| it.log_read(now_ms, peer, session, records));
+                }
+            }
+        }
+    }
+
+    type Effects = Vec<Effect<()>>;
+
+    fn item(bytes: Arc<[u8]>) -> Item<()> {
+        let seq = u64::from_be_bytes(*bytes.first_chunk().unwrap());
+        let deps: VersionVector = [Dot::new(NodeId(1), seq - 1)].into_iter().collect();
+        Item { dot: Dot::new(NodeId(1), seq), deps, bytes, payload: () }
+    }
+
+    fn decode(frame: Frame<Arc<[u8]>>) -> Frame<Item<()>> {
+        if let Frame::Batch(batch) = frame {
+            Frame::Batch(batch.into_iter().map(item).collect())
+        } else if let Frame::Heartbeat(heartbeat) = frame {
+            Frame::Heartbeat(heartbeat)
+        } else if let Frame::Subscribe(subscribe) = frame {
+            Frame::Subscribe(subscribe)
+        } else if let Frame::Hello(hello) = frame {
+            Frame::Hello(hello)
+        } else {
+            unreachable!("every log here is whole")
+        }
+    }
+}
