@@ -151,6 +151,9 @@ pub(crate) async fn node(
         arguments::Node::ServeStale(arguments) => {
             crate::emergency::run(arguments, environment, output).await
         }
+        arguments::Node::Drain(arguments) => {
+            crate::drain::run(arguments, environment, output).await
+        }
         arguments::Node::Ca { data_dir, output: format } => {
             let ca_pem = node::read(&data_dir, "ca.pem")?;
             output.show(format, &ca_pem, || json!({ "ca_pem": ca_pem }))?;

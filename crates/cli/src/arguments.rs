@@ -504,6 +504,9 @@ pub enum Node {
     /// In an emergency, make one node serve its last state for a stated time. This voids the
     /// deadline for revocations there. Run it on that node's machine; it needs no other node.
     ServeStale(crate::emergency::ServeStale),
+    /// Take one node out of rotation: it reports not ready, hands over the lead and ends its
+    /// clients' connections, but still answers. Run it on that node's machine.
+    Drain(crate::drain::Drain),
 }
 
 fn parse_scope(text: &str) -> Result<String, String> {

@@ -63,7 +63,7 @@ pub(crate) async fn run(
     Ok(Exit::Ok)
 }
 
-fn refused(status: Status) -> Error {
+pub(crate) fn refused(status: Status) -> Error {
     if status.code() == Code::Unimplemented {
         return Error::Refused(Status::unimplemented("the node's release lacks this: upgrade it"));
     }

@@ -21,6 +21,7 @@ mod compliance;
 mod conflicts;
 pub mod context;
 mod doctor;
+mod drain;
 mod duration;
 mod emergency;
 mod export;

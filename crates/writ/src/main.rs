@@ -19,7 +19,7 @@ use serde_json::json;
 use server::{
     commands::{
         dev::{DevArguments, partition, temporary},
-        health, route, secret,
+        health, reload, route, secret,
     },
     config::{Config, Flags, Log, LogFormat, Otlp},
     observability::telemetry,
@@ -265,7 +265,7 @@ fn fail(text: &str) -> ExitCode {
 }
 
 async fn serve(flags: Flags, supervision: Supervision) -> ExitCode {
-    let config = match Config::load(flags).and_then(Config::checked) {
+    let config = match Config::load(flags.clone()).and_then(Config::checked) {
         Ok(config) => config,
         Err(error) => return supervision.fail(&error),
     };
@@ -273,7 +273,12 @@ async fn serve(flags: Flags, supervision: Supervision) -> ExitCode {
         Ok(telemetry) => telemetry,
         Err(error) => return supervision.fail(&error),
     };
+    let reloads = match reload::on_hangup(flags, &config, &telemetry) {
+        Ok(reloads) => tokio::spawn(reloads),
+        Err(error) => return fail(&format!("cannot handle SIGHUP: {error}")),
+    };
     let result = server::commands::serve::run_boxed(config).await;
+    reloads.abort();
     if let Err(error) = &result {
         tracing::error!(%error, "the node ends");
     }

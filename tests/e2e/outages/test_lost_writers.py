@@ -4,58 +4,14 @@ import json
 import re
 import signal
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import suppress
 
 import pytest
-import requests
 from botocore.exceptions import ClientError
 from support import clients
-from support.check_clients import make_api_key, make_user
 from support.cluster import START_SECONDS, answers_200, eventually, metric_at
-from support.seeds import one_cluster, seeded
-from support.servers import ACCOUNT
+from support.outage_site import CHECK, Site
 
-CHECK = {"principal": f"arn:aws:iam::{ACCOUNT}:user/eve", "action": "s3:GetObject", "resource": "*"}
 CHECK_FLAGS = [f"--{name}={value}" for name, value in CHECK.items()]
-
-
-class Site:
-    """Writers and one replica under the production profile. The context lists all of them."""
-
-    def __init__(self, servers, count, *profile, replica_flags=()):
-        self.writers, self.flags = seeded(servers, count)
-        for writer in self.writers:
-            writer.start("--profile-name=production", "--profile-lease-ms=3000", *profile)
-        one_cluster(self.writers)
-        first = self.writers[0].create_account()
-        self.replica = servers.add("--role=replica", *self.flags, *replica_flags).start().ready()
-        make_user(first.iam(), "eve", {"Action": "s3:*"})
-        self.key = make_api_key(first.iam("~all/"), "app")[0]
-        lines = [f"ca_pem = {json.dumps((first.data_dir / 'ca.pem').read_text())}"]
-        for node in servers.nodes:
-            entry = 'id = {node}\nrole = "{role}"\nregion = "local"'.format(**node.identity())
-            lines += ["[[nodes]]", entry, f'grpc = "{node.grpc}"']
-        (servers.directory / "context.toml").write_text("\n".join(lines))
-
-    def check(self, node):
-        """Returns the reply's body, or nothing while the port is closed."""
-        url, key = f"http://{node.aws}/v1/check", {"Authorization": f"Bearer {self.key}"}
-        with suppress(requests.ConnectionError):
-            reply = requests.post(url, json=CHECK, headers=key, timeout=8)
-            assert reply.status_code in (200, 503), reply.text
-            return reply.json()
-        return {}
-
-    def refuses(self, node, why):
-        eventually(lambda: why in str(self.check(node).get("error")), START_SECONDS, why)
-
-    def allows_at_age(self, node, age_ms):
-        def is_old():
-            reply = self.check(node)
-            assert reply.get("allowed"), reply
-            return reply["staleness_ms"] > age_ms
-
-        eventually(is_old, START_SECONDS, "an old answer")
 
 
 def test_a_replica_answers_while_one_writer_runs(servers):

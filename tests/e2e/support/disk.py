@@ -12,6 +12,7 @@ import os
 import shutil
 import struct
 import tempfile
+from collections.abc import Iterator
 from pathlib import Path
 
 from support import programs
@@ -63,6 +64,15 @@ class Disk:
             fcntl.ioctl(descriptor, SHUTDOWN, struct.pack("I", NO_LOG_FLUSH))
         finally:
             os.close(descriptor)
+
+    @contextlib.contextmanager
+    def frozen(self) -> Iterator[None]:
+        """Blocks every write, as a lost network volume does."""
+        run("fsfreeze", "--freeze", self.path)
+        try:
+            yield
+        finally:
+            run("fsfreeze", "--unfreeze", self.path)
 
     def unmount(self):
         """Waits until nobody has a file open: a killed process's threads end one by one."""

@@ -133,6 +133,10 @@ class Network:
         """Nobody reaches this TCP port of a host, which still reaches the others."""
         self._nft(f'add rule bridge cuts between oifname "v{number}" tcp dport {port} drop')
 
+    def drop_large_packets(self, number: int) -> None:
+        """Drops packets over 1,400 bytes towards a host, as a tunnel with a wrong MTU does."""
+        self._nft(f'add rule bridge cuts between oifname "v{number}" meta length > 1400 drop')
+
     def heal(self):
         """Removes all cuts."""
         self._nft("flush chain bridge cuts between")

@@ -32,6 +32,7 @@ pub(crate) mod router;
 mod sequencer;
 mod streams;
 mod sts;
+mod unfit;
 
 use std::sync::Arc;
 

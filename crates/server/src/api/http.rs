@@ -2,7 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use aws_api::ApiError;
+use aws_api::{ApiError, Service, protocol::json::Format};
 use bytes::Bytes;
 use futures_util::future::Either;
 use http::{HeaderValue, Method, Request, Response, StatusCode, header, request::Parts};
@@ -18,9 +18,11 @@ use super::{
     listener::{Client, Handler},
     operations::{OperationsHttp, Route},
     scim::ScimHttp,
+    unfit,
 };
 use crate::{
     authn::rate_limits::RateLimits,
+    engine::handle::Core,
     observability::{conventions::HttpRequest, traces},
     runtime::random,
 };
@@ -30,6 +32,7 @@ const DISCARD_WITHIN: Duration = Duration::from_secs(1);
 
 /// The handlers that share the listener.
 pub(crate) struct Routes {
+    pub(crate) core: Core,
     pub(crate) rate_limits: Arc<RateLimits>,
     /// Answers every path that has no handler of its own.
     pub(crate) aws: Arc<AwsHttp>,
@@ -61,11 +64,15 @@ impl Handler for Routes {
         client: Client,
         request: Request<Incoming>,
     ) -> impl Future<Output = Response<Full<Bytes>>> + Send {
+        let is_secure = client.secure;
+        let serve = move |request| {
+            unfit::serve(&self.core, request, move |request| self.route(client, request))
+        };
         if traces::is_exported() {
-            let traced = HttpRequest::new(&request, client.secure);
-            return Either::Left(Box::pin(traced.serve(self.route(client, request))));
+            let traced = HttpRequest::new(&request, is_secure);
+            return Either::Left(Box::pin(traced.serve(serve(request))));
         }
-        Either::Right(self.route(client, request))
+        Either::Right(serve(request))
     }
 }
 
@@ -100,21 +107,39 @@ impl Routes {
     }
 }
 
-/// Answers every request until the node runs, so that clients try another node at once.
-pub(crate) struct Starting;
+/// The form of the errors in a request's protocol.
+#[derive(Clone, Copy)]
+pub(super) enum Shape {
+    Analyzer,
+    Query(Service, Format),
+    Json,
+}
 
-impl Handler for Starting {
-    async fn handle(&self, _: Client, request: Request<Incoming>) -> Response<Full<Bytes>> {
-        let why = "this node is starting: it reads its data directory, or waits for its cluster";
-        let error = ApiError::service_unavailable(why.to_owned());
-        let mut response = refuse(request, &error, &error).await;
-        response.headers_mut().insert(header::CONNECTION, HeaderValue::from_static("close"));
-        response
+impl Shape {
+    pub(super) fn of(parts: &Parts) -> Self {
+        let path = parts.uri.path();
+        if aws::analyzer::is_for_analyzer(path, &parts.headers) {
+            Self::Analyzer
+        } else if path == "/" || path.starts_with("/~") {
+            let (service, format) = aws::throttled::protocol(parts);
+            Self::Query(service, format)
+        } else {
+            Self::Json
+        }
+    }
+
+    /// Encodes an error. The Query API gets `for_query`.
+    pub(super) fn refusal(self, error: &ApiError, for_query: &ApiError) -> Response<Full<Bytes>> {
+        match self {
+            Self::Analyzer => aws::analyzer::refuse(error, &random::uuid()),
+            Self::Query(service, format) => aws::throttled::refuse(service, format, for_query),
+            Self::Json => json_error(error),
+        }
     }
 }
 
 /// Refuses a request in a form that its client retries. The Query API gets `for_query`.
-async fn refuse(
+pub(super) async fn refuse(
     request: Request<Incoming>,
     error: &ApiError,
     for_query: &ApiError,
@@ -132,14 +157,7 @@ pub(crate) fn refusal(
     error: &ApiError,
     for_query: &ApiError,
 ) -> Response<Full<Bytes>> {
-    let path = parts.uri.path();
-    if aws::analyzer::is_for_analyzer(path, &parts.headers) {
-        aws::analyzer::refuse(error, &random::uuid())
-    } else if path == "/" || path.starts_with("/~") {
-        aws::throttled::refuse(parts, for_query)
-    } else {
-        json_error(error)
-    }
+    Shape::of(parts).refusal(error, for_query)
 }
 
 /// Returns true for the paths of checks, plans and gateways.

@@ -12,6 +12,7 @@ pub mod listener;
 pub(crate) mod operations;
 pub mod ops;
 pub(crate) mod scim;
+pub(crate) mod unfit;
 
 // Paths of release 0.1.0.
 #[doc(hidden)]

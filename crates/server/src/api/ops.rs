@@ -1,7 +1,7 @@
 //! `/livez`, `/readyz`, `/metrics`: for whoever runs the node.
 //!
-//! **Invariants.** `/livez` says only that the process answers; `/readyz` says 503 and why while
-//! the node should get no requests. Nothing here names an account, a user or a policy.
+//! **Invariants.** `/livez` says only that the process runs; `/readyz` says 503 and why while the
+//! node should get no requests. Nothing here names an account, a user or a policy.
 //!
 //! **Must not know:** how readiness is found out.
 
@@ -16,6 +16,7 @@ use hyper::body::Incoming;
 
 use crate::{
     api::listener::{Client, Handler},
+    engine::vitals::Stall,
     observability::metrics::{self, Metrics},
 };
 
@@ -36,6 +37,7 @@ pub struct Ops {
     metrics: Arc<Metrics>,
     readiness: Readiness,
     refresh: Box<dyn Fn() + Send + Sync>,
+    is_hung: bool,
 }
 
 impl Ops {
@@ -45,7 +47,14 @@ impl Ops {
         readiness: Readiness,
         refresh: Box<dyn Fn() + Send + Sync>,
     ) -> Self {
-        Self { metrics, readiness, refresh }
+        Self { metrics, readiness, refresh, is_hung: false }
+    }
+
+    /// Returns the handler for a node whose task is stalled. Its `/livez` fails too, because a
+    /// restart may help.
+    pub(crate) fn hung(metrics: Arc<Metrics>, stall: Stall) -> Self {
+        let readiness = Box::new(move || vec![health::progress(Some(stall))]);
+        Self { metrics, readiness, refresh: Box::new(|| ()), is_hung: true }
     }
 
     fn answer(
@@ -69,6 +78,7 @@ impl Ops {
             return (StatusCode::METHOD_NOT_ALLOWED, "only GET\n".to_owned());
         }
         match path {
+            "/livez" if self.is_hung => readyz(&(self.readiness)(), false),
             "/livez" => (StatusCode::OK, "ok\n".to_owned()),
             "/readyz" => readyz(&(self.readiness)(), query == Some("verbose")),
             "/metrics" => (StatusCode::OK, String::new()),

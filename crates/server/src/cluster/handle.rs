@@ -77,6 +77,8 @@ pub struct Cluster {
     pub(super) emergency_changed: Notify,
     /// The signs of other clusters.
     pub(crate) sightings: super::sightings::Sightings,
+    /// Orders the operator's changes of the drain.
+    pub(super) drain_turn: Mutex<()>,
     pub(super) leaving: Leaving,
     pub(super) peer_reported: PeerReported,
     pub(super) read_barrier: ReadBarrier,
@@ -106,6 +108,7 @@ impl Cluster {
             report_turn: Arc::default(),
             emergency_turn: Mutex::default(),
             emergency_changed: Notify::new(),
+            drain_turn: Mutex::default(),
             writers: WriterClient::default(),
             s3_keys_shared: AtomicBool::new(false),
             peer_reported: PeerReported::default(),

@@ -15,6 +15,7 @@ pub mod membership;
 pub mod name_claims;
 pub mod raft;
 pub mod read_barrier;
+pub(crate) mod rotation;
 pub(crate) mod sightings;
 pub mod streams;
 pub mod writer_client;

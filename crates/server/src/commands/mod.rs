@@ -5,6 +5,7 @@ pub mod backup;
 pub mod dev;
 pub mod health;
 pub mod recover;
+pub mod reload;
 pub mod route;
 pub mod secret;
 pub mod serve;

@@ -14,6 +14,7 @@ mod last_copy;
 mod listeners;
 mod probes;
 mod services;
+mod stand_in;
 mod upkeep;
 
 use std::{sync::Arc, time::Duration};
@@ -46,6 +47,7 @@ use crate::{
         discovery::Discovery,
         membership::replacement,
         raft::{ControlPlane, Start, StartError, Timing},
+        rotation,
     },
     config::{Config, Role},
     crypto::kek::Keks,
@@ -203,6 +205,13 @@ async fn serve(
         metrics,
         store: store.handle(),
     };
+    upkeep::watch_rotation(
+        &mut tasks,
+        &cluster,
+        listeners.stand_in(probes, core.clone()),
+        config,
+        &stop,
+    );
     let clients = listeners.spawn(&mut tasks, started, federation, config, &stop);
     probes.enter(running);
     trail.keep(&mut tasks, &stop);
@@ -222,6 +231,9 @@ async fn serve(
     };
     tracing::info!("the node stops");
     probes.enter(Phase::Stopping);
+    if ended.is_ok() {
+        rotation::leave(&cluster, Duration::from_millis(config.health.drain_ms)).await;
+    }
     let ended = ended.and(clients.drain(&core).await.map_err(ServerError::Task));
     stopper.stop();
     let tasks = tasks.stopped(STOP_WITHIN).await;

@@ -220,6 +220,9 @@ pub struct Flags {
     /// Sign-in to the web console.
     #[command(flatten)]
     pub console: ConsoleFlags,
+    /// Stalls and the drain before a stop.
+    #[command(flatten)]
+    pub health: super::HealthFlags,
     /// The format of log lines, `human` or `json`.
     #[arg(long, env = "WRIT_LOG_FORMAT")]
     pub log_format: Option<LogFormat>,
@@ -300,6 +303,7 @@ impl Config {
         self.gateways.overlay(flags.gateways);
         self.decision_log.overlay(flags.decision_log);
         self.changes.overlay(&flags.changes);
+        self.health.overlay(&flags.health);
         self.backup.overlay(flags.backup);
         self.compliance.overlay(flags.compliance);
         self.console.overlay(flags.console);

@@ -17,6 +17,7 @@ mod console;
 mod decision_log;
 mod flags;
 mod gateways;
+mod health;
 mod network;
 mod profile;
 mod rate_limits;
@@ -43,6 +44,7 @@ pub use self::compliance::{ComplianceFlags, ComplianceSettings};
 pub use self::console::{ConsoleFlags, ConsoleSettings};
 pub use self::decision_log::{DecisionLogFlags, DecisionLogSettings};
 pub use self::gateways::{GatewayFlags, GatewaySettings};
+pub use self::health::{HealthFlags, HealthSettings};
 pub(crate) use self::profile::profile_fault;
 pub use self::profile::{ProfileFlags, ProfileName, ProfileSettings};
 pub use self::rate_limits::{RateLimitFlags, RateLimitSettings};
@@ -342,6 +344,8 @@ pub struct Config {
     pub compliance: ComplianceSettings,
     /// Sign-in to the web console.
     pub console: ConsoleSettings,
+    /// Stalls and the drain before a stop.
+    pub health: HealthSettings,
     /// Logging.
     pub log: Log,
     /// Tracing.
@@ -380,6 +384,7 @@ impl Default for Config {
             backup: BackupSettings::default(),
             compliance: ComplianceSettings::default(),
             console: ConsoleSettings::default(),
+            health: HealthSettings::default(),
             log: Log::default(),
             otlp: Otlp::default(),
         }
@@ -472,7 +477,9 @@ impl Config {
             "`snapshots.check_every_s` is at least 1"
         } else if !self.audit.are_possible() {
             "`audit.file_every_s`, `audit.digest_every_s` and `audit.keep_days` are at least 1"
-        } else if let Some(fault) = self.profile.fault().or(self.changes.fault()) {
+        } else if let Some(fault) =
+            self.profile.fault().or(self.changes.fault()).or(self.health.fault())
+        {
             fault
         } else if let Some(fault) = self.signing_keys.fault().or(self.decision_log.fault()) {
             fault

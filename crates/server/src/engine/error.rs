@@ -47,6 +47,9 @@ pub enum NoAnswer {
     /// The node is past its staleness bound, or has no serving lease.
     #[error(transparent)]
     Stale(#[from] node::Stale),
+    /// The node's disk or task makes no progress.
+    #[error(transparent)]
+    Stalled(#[from] super::vitals::Stall),
     /// The node does not answer any more.
     #[error(transparent)]
     Stopping(#[from] Stopping),

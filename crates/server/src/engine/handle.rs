@@ -39,10 +39,14 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, broadcast, mpsc, oneshot, wat
 use wire::v1;
 
 pub use self::{journal::Journal, task::Task};
-pub use super::error::{NoAnswer, NotReached, Stopping};
+pub use super::{
+    error::{NoAnswer, NotReached, Stopping},
+    vitals::Stall,
+};
 use super::{
     feed::{Feed, Saved},
     gate::Gate,
+    vitals::Vitals,
 };
 use crate::{
     observability::{metrics::Metrics, traces},
@@ -206,6 +210,7 @@ struct Shared {
     conflicts: broadcast::Sender<ConflictEvent>,
     feed: Arc<Feed>,
     gate: OnceLock<Gate>,
+    vitals: Arc<Vitals>,
 }
 
 /// Reads the node and sends it inputs.
@@ -245,6 +250,7 @@ pub(crate) fn with_feed(
         metrics,
         fence: watch::channel(None).0,
         gate: OnceLock::new(),
+        vitals: Arc::default(),
         conflicts: broadcast::channel(CONFLICT_EVENTS_MAX).0,
     });
     let frame_bytes = Arc::new(Semaphore::new(FRAME_BYTES_MAX));

@@ -13,3 +13,5 @@ pub(crate) mod last_contact;
 pub mod scrub;
 pub mod snapshots;
 pub(crate) mod starts;
+pub(crate) mod vitals;
+pub(crate) mod watchdog;

@@ -62,6 +62,12 @@ pub struct Peer {
     pub peer: u32,
 }
 
+/// A part of the node that can stall.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
+pub(crate) struct StalledPart {
+    pub(crate) part: &'static str,
+}
+
 /// What concurrent changes disagree on.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
 pub struct ConflictKind {

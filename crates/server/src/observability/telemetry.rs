@@ -5,6 +5,11 @@
 //!
 //! **Must not know:** what is logged.
 
+use std::{
+    panic::{AssertUnwindSafe, RefUnwindSafe},
+    sync::Arc,
+};
+
 use opentelemetry::trace::TracerProvider as _;
 use opentelemetry_sdk::trace::SdkTracerProvider;
 use thiserror::Error;
@@ -14,6 +19,7 @@ use tracing_subscriber::{
     filter::Targets,
     fmt::{MakeWriter, writer::Tee},
     layer::SubscriberExt as _,
+    reload,
     util::SubscriberInitExt as _,
 };
 
@@ -23,7 +29,12 @@ use crate::config::{Log, LogFormat, Otlp};
 /// What must be told when the process ends.
 pub struct Telemetry {
     traces: Option<SdkTracerProvider>,
+    pub(crate) filter: LogFilter,
 }
+
+/// Replaces the log filter of a running subscriber.
+#[derive(Clone)]
+pub(crate) struct LogFilter(Arc<dyn Fn(EnvFilter) + Send + Sync + RefUnwindSafe>);
 
 /// Why there are no logs.
 #[derive(Debug, Error)]
@@ -51,26 +62,25 @@ pub enum TelemetryError {
 /// needs one.
 pub fn install(log: &Log, otlp: &Otlp) -> Result<Telemetry, TelemetryError> {
     // Invalid variables cause warnings while the provider is built.
-    let logs = subscriber(log, None, std::io::stderr)?;
+    let (logs, _) = subscriber(log, None, std::io::stderr)?;
     let traces = tracing::subscriber::with_default(logs, || exporter::configured(otlp))?;
-    let subscriber = subscriber(log, traces.as_ref(), std::io::stderr)?;
+    let (subscriber, filter) = subscriber(log, traces.as_ref(), std::io::stderr)?;
     subscriber.try_init().map_err(|_| TelemetryError::Twice)?;
     if let Some(provider) = &traces {
         TRACER.get_or_init(|| provider.tracer("writ"));
     }
-    Ok(Telemetry { traces })
+    Ok(Telemetry { traces, filter })
 }
 
 fn subscriber<W>(
     log: &Log,
     traces: Option<&SdkTracerProvider>,
     writer: W,
-) -> Result<Box<dyn Subscriber + Send + Sync>, TelemetryError>
+) -> Result<(Box<dyn Subscriber + Send + Sync>, LogFilter), TelemetryError>
 where
     W: for<'a> MakeWriter<'a> + Send + Sync + 'static,
 {
-    let filter = EnvFilter::try_new(super::released_targets::translate(&log.filter))
-        .map_err(|error| TelemetryError::Filter(log.filter.clone(), error))?;
+    let filter = parse_filter(log)?;
     let lines =
         tracing_subscriber::fmt::layer().with_writer(Tee::new(super::recent_log::writer(), writer));
     let lines = match log.format {
@@ -80,13 +90,32 @@ where
     let registry = tracing_subscriber::registry();
     let Some(provider) = traces else {
         // A global filter is cheaper than one filter per layer.
-        return Ok(Box::new(registry.with(lines).with(filter)));
+        let (filter, handle) = reload::Layer::new(filter);
+        return Ok((Box::new(registry.with(lines).with(filter)), LogFilter::of(handle)));
     };
     // The log filter does not apply to traces. Debug events may hold user names, so they stay out.
     let spans = tracing_opentelemetry::layer()
         .with_tracer(provider.tracer("writ"))
         .with_filter(Targets::new().with_target(env!("CARGO_CRATE_NAME"), Level::INFO));
-    Ok(Box::new(registry.with(lines.with_filter(filter)).with(spans)))
+    let (filter, handle) = reload::Layer::new(filter);
+    Ok((Box::new(registry.with(lines.with_filter(filter)).with(spans)), LogFilter::of(handle)))
+}
+
+fn parse_filter(log: &Log) -> Result<EnvFilter, TelemetryError> {
+    EnvFilter::try_new(super::released_targets::translate(&log.filter))
+        .map_err(|error| TelemetryError::Filter(log.filter.clone(), error))
+}
+
+impl LogFilter {
+    fn of<S: 'static>(handle: reload::Handle<EnvFilter, S>) -> Self {
+        let handle = AssertUnwindSafe(handle);
+        // It fails only once the subscriber is gone.
+        Self(Arc::new(move |filter| drop(handle.reload(filter))))
+    }
+
+    pub(crate) fn set(&self, log: &Log) -> Result<(), TelemetryError> {
+        parse_filter(log).map(&*self.0)
+    }
 }
 
 impl Telemetry {
@@ -140,7 +169,7 @@ mod tests {
         let lines = Lines::default();
         let writer = lines.clone();
         let subscriber = subscriber(&log(LogFormat::Json), None, move || writer.clone());
-        tracing::subscriber::with_default(subscriber.unwrap(), || {
+        tracing::subscriber::with_default(subscriber.unwrap().0, || {
             let _span = tracing::info_span!("aws", request_id = "r-1").entered();
             tracing::debug!("is filtered");
             tracing::info!(peer = 2, "the stream ended");
@@ -197,11 +226,12 @@ mod tests {
         let server = Server::builder().add_service(Collector(sender));
         let server = tokio::spawn(server.serve_with_incoming(incoming));
         let traces = exporter::configured(&Otlp { endpoint }).unwrap();
-        let subscriber = subscriber(&log(LogFormat::Human), traces.as_ref(), io::sink).unwrap();
+        let (subscriber, filter) =
+            subscriber(&log(LogFormat::Human), traces.as_ref(), io::sink).unwrap();
         tracing::subscriber::with_default(subscriber, || {
             tracing::info_span!("aws", request_id = "r-1", action = "GetUser").in_scope(|| ());
         });
-        let telemetry = Telemetry { traces };
+        let telemetry = Telemetry { traces, filter };
         tokio::task::spawn_blocking(move || telemetry.shutdown()).await.unwrap();
         let (path, body) = exported.recv().await.unwrap();
         assert_eq!(path, format!("/{}/Export", Collector::NAME));

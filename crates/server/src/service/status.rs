@@ -38,7 +38,7 @@ pub(crate) async fn cluster(call: Call) -> Result<v1::GetStatusReply, Error> {
     let cluster = &call.guard.cluster;
     cluster.survey().await?;
     let core = &cluster.core;
-    let nodes = core.peek(|node| node.status(core.now()))?;
+    let nodes = core.peek(|node| members(node, core.now()))?;
     let raft = cluster.control.metrics();
     let rules = cluster.rules();
     let (may_still_serve, may_follow_removed) = core.peek(|node| {
@@ -57,7 +57,7 @@ pub(crate) async fn cluster(call: Call) -> Result<v1::GetStatusReply, Error> {
         leader: raft.leader.unwrap_or_default(),
         term: raft.term,
         control_plane_stalled: cluster.control.is_stalled(),
-        nodes: nodes.into_iter().map(node_status).collect(),
+        nodes,
     })
 }
 
@@ -134,6 +134,15 @@ fn expires_ms(pem: &str) -> Option<u64> {
     let (_, block) = x509_parser::pem::parse_x509_pem(pem.as_bytes()).ok()?;
     let secs = block.parse_x509().ok()?.validity().not_after.timestamp();
     u64::try_from(secs).ok()?.checked_mul(1000)
+}
+
+fn members(node: &node::Node, now: model::Timestamp) -> Vec<v1::NodeStatus> {
+    let with_age = |status: NodeStatus| {
+        let RosterEntry { node: id, role, state, .. } = status.entry;
+        let is_source = role == node::Role::Writer && state == NodeState::Active && id != node.id();
+        v1::NodeStatus { age_ms: is_source.then(|| node.age_of(id, now)), ..node_status(status) }
+    };
+    node.status(now).into_iter().map(with_age).collect()
 }
 
 fn node_status(status: NodeStatus) -> v1::NodeStatus {

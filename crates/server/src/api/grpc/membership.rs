@@ -18,7 +18,10 @@ use crate::{
         unshared::{LISTED_BYTES_MAX, LISTED_MAX},
     },
     engine::starts,
-    service::{Call, admin::emergency},
+    service::{
+        Call,
+        admin::{drain, emergency},
+    },
 };
 
 pub(crate) struct MembershipCalls {
@@ -26,6 +29,17 @@ pub(crate) struct MembershipCalls {
     pub(crate) store: StoreHandle,
     /// This node's advertised address.
     pub(crate) grpc_address: String,
+}
+
+impl MembershipCalls {
+    /// Starts a call that only the operator of this node's machine may make.
+    fn own_call<T>(&self, request: &Request<T>) -> Result<Call, Status> {
+        if member(&self.guard, request)?.node.0 != self.guard.cluster.local.node {
+            let why = "this call needs the called node's own certificate: check --endpoint";
+            return Err(Status::permission_denied(why));
+        }
+        Ok(Call::new(&self.guard, Requester::Own))
+    }
 }
 
 #[tonic::async_trait]
@@ -61,8 +75,11 @@ impl Member for MembershipCalls {
         .await
     }
 
-    async fn drain(&self, _: Request<v1::DrainRequest>) -> Reply<v1::DrainReply> {
-        Err(Status::unimplemented("Drain"))
+    async fn drain(&self, request: Request<v1::DrainRequest>) -> Reply<v1::DrainReply> {
+        counted(&self.guard, "Drain", async {
+            drain::drain(self.own_call(&request)?, request.into_inner()).await.map_err(status)
+        })
+        .await
     }
 
     async fn serve_stale(
@@ -70,11 +87,7 @@ impl Member for MembershipCalls {
         request: Request<v1::ServeStaleRequest>,
     ) -> Reply<v1::ServeStaleReply> {
         counted(&self.guard, "ServeStale", async {
-            if member(&self.guard, &request)?.node.0 != self.guard.cluster.local.node {
-                let why = "this call needs the called node's own certificate: check --endpoint";
-                return Err(Status::permission_denied(why));
-            }
-            let call = Call::new(&self.guard, Requester::Own);
+            let call = self.own_call(&request)?;
             emergency::serve_stale(call, request.into_inner()).await.map_err(status)
         })
         .await

@@ -1,6 +1,6 @@
 //! Serves all gRPC services on one TLS listener.
 
-use std::{sync::Arc, time::Duration};
+use std::{future::pending, sync::Arc, time::Duration};
 
 use rpc::{
     MESSAGE_BYTES_MAX,
@@ -22,9 +22,15 @@ use tonic::{
 };
 
 use super::{
-    AccessQuestions, Authorizations, ConflictInbox, Joins, Peers, Propagations, backup::Backups,
-    compliance::ComplianceCalls, console::ConsoleCalls, ext_authz::ExtAuthz, listener,
-    operations::Operations, sequencer::SequencerCalls,
+    AccessQuestions, Authorizations, ConflictInbox, Joins, Peers, Propagations,
+    backup::Backups,
+    compliance::ComplianceCalls,
+    console::ConsoleCalls,
+    ext_authz::ExtAuthz,
+    listener,
+    operations::Operations,
+    sequencer::SequencerCalls,
+    unfit::{self, UnlessStalled},
 };
 use crate::{
     api::{
@@ -91,9 +97,11 @@ pub(crate) async fn serve(
     let (current, older) =
         (reflection().build_v1().expect(valid), reflection().build_v1alpha().expect(valid));
     let certificates = super::certificates::Service { guard: own(), kek: kek.clone() };
+    let core = cluster.core.clone();
     let router = rpc::tls::transport()
         .layer(crate::observability::traces::grpc_layer())
         .layer(InterceptorLayer::new(move |call| super::forwarded::find_client(&trusted, call)))
+        .layer(tower::layer::layer_fn(move |inner| UnlessStalled { core: core.clone(), inner }))
         .layer(VerifyLayer::new(callers.clone()))
         .layer(operations)
         .add_service(known(cluster.control.service(peers)))
@@ -123,10 +131,9 @@ pub(crate) async fn serve(
     let open =
         cluster.core.metrics().connections.get_or_create_owned(&Listener { listener: "grpc" });
     let incoming = listener::admitted(listener, connections_max, cluster.tls().clone(), open);
-
-    let mut until = stop.clone();
-    let stopped = async move { until.stopped().await };
-    let served = router.serve_with_incoming_shutdown(incoming, stopped);
+    let serve =
+        move |connections| router.clone().serve_with_incoming_shutdown(connections, pending());
+    let served = unfit::spread(incoming, serve, &cluster.core, stop.clone());
     tokio::select! {
         biased;
         () = super::health::report(&cluster.core, reporter) => Ok(()),

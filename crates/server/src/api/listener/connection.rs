@@ -27,6 +27,9 @@ use crate::runtime::{random, shutdown::Stop};
 /// resets the connection, and a client that is still sending would never see the refusal.
 const LINGER: Duration = Duration::from_secs(2);
 
+/// At shutdown, a new connection gets this long for its first request, which is mostly under way.
+const FIRST_REQUEST_WITHIN: Duration = Duration::from_millis(200);
+
 /// hyper's limit on the headers of one request.
 const HEADERS_MAX: usize = 100;
 
@@ -88,6 +91,13 @@ async fn serve_http(
             }
         }
     };
+    let stopped = async {
+        stop.stopped().await;
+        let until = Instant::now() + FIRST_REQUEST_WITHIN;
+        while matches!(*activity(), Activity::New) && Instant::now() < until {
+            sleep(FIRST_REQUEST_WITHIN / 20).await;
+        }
+    };
     let mut socket = Socket { stream, head_too_large: false };
     let (result, ended_by_itself) = {
         let connection = http1::Builder::new()
@@ -100,7 +110,7 @@ async fn serve_http(
             biased;
             result = connection.as_mut() => Some(result),
             () = unwanted => None,
-            () = stop.stopped() => None,
+            () = stopped => None,
         };
         match ended {
             Some(result) => (result, true),

@@ -5,13 +5,20 @@ use std::time::Duration;
 use store::StoreHandle;
 
 use super::Condition;
-use crate::{audit::Audit, cluster::Cluster, observability::metrics::Metrics};
+use crate::{
+    audit::Audit, cluster::Cluster, engine::vitals::Stall, observability::metrics::Metrics,
+};
 
 pub(crate) fn conditions(
     cluster: &Cluster,
     audit: Option<&Audit>,
     store: &StoreHandle,
 ) -> Vec<Condition> {
+    let rotation = cluster.core.vitals().rotation();
+    // The other conditions need the node's lock.
+    if rotation.stall.is_some() {
+        return vec![progress(rotation.stall)];
+    }
     let missing = |missing: bool, why: &str| missing.then(|| why.to_owned());
     let poisoned = missing(store.poisoned(), "the store failed");
     let failing = audit.is_some_and(Audit::is_failing);
@@ -43,6 +50,7 @@ pub(crate) fn conditions(
             (control, member, missing(mending, "differs from the majority, under repair"))
         }
     };
+    let drained = "drained: `writ node drain --resume` puts the node back";
     vec![
         Condition { name: "store", missing: poisoned },
         Condition { name: "control", missing: control },
@@ -50,7 +58,13 @@ pub(crate) fn conditions(
         Condition { name: "state", missing: state },
         Condition { name: "audit", missing: missing(failing, "audit journal writes fail") },
         Condition { name: "freshness", missing: why_stale(cluster) },
+        progress(None),
+        Condition { name: "rotation", missing: missing(rotation.is_drained, drained) },
     ]
+}
+
+pub(super) fn progress(stall: Option<Stall>) -> Condition {
+    Condition { name: "progress", missing: stall.map(|stall| stall.to_string()) }
 }
 
 fn why_stale(cluster: &Cluster) -> Option<String> {

@@ -1,6 +1,7 @@
 //! The I/O around the freshness rule, which is in `node`: restarts, emergencies and log lines.
 
 pub(crate) mod emergency;
+pub(crate) mod obstacles;
 pub(crate) mod restart;
 
 use std::{sync::Arc, time::Duration};

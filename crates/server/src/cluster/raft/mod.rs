@@ -15,6 +15,7 @@
 mod codec;
 mod compact;
 mod disk;
+mod handover;
 mod in_flight;
 mod keeper;
 mod log;
@@ -37,7 +38,12 @@ pub use self::RaftRole as Part;
 #[cfg(test)]
 mod tests;
 
-use std::{collections::BTreeMap, io, sync::Arc, time::Duration};
+use std::{
+    collections::BTreeMap,
+    io,
+    sync::{Arc, atomic::AtomicBool},
+    time::Duration,
+};
 
 use openraft::{
     Config, ServerState, SnapshotPolicy, StorageHelper,
@@ -171,6 +177,7 @@ pub(crate) struct Local {
     raft: Opaque<Raft>,
     progress: Arc<progress::Progress>,
     floor: restart::Floor,
+    declines_lead: Arc<AtomicBool>,
 }
 
 impl Local {
@@ -215,6 +222,7 @@ pub struct ControlPlane<M> {
     unheard_ms_max: u64,
     stop: watch::Sender<bool>,
     keeper: Mutex<Option<JoinHandle<()>>>,
+    handover_turn: Mutex<()>,
 }
 
 impl<M: ControlMachine> ControlPlane<M> {
@@ -248,8 +256,12 @@ impl<M: ControlMachine> ControlPlane<M> {
         let (stop, stopped) = watch::channel(false);
         let keeper = keep_members(raft.clone(), state.clone(), stopped);
         let unheard_ms_max = ELECTIONS_UNHEARD_MAX * timing.election_ms;
-        let floor = network.floor.clone();
-        let local = Local { raft: Opaque::new(raft), progress: Arc::default(), floor };
+        let local = Local {
+            raft: Opaque::new(raft),
+            progress: Arc::default(),
+            floor: network.floor.clone(),
+            declines_lead: Arc::default(),
+        };
         let voters = restart::follow_voters(local.clone(), network.clone());
         let keeper = Mutex::new(Some(tokio::spawn(async {
             tokio::select! {
@@ -257,7 +269,8 @@ impl<M: ControlMachine> ControlPlane<M> {
                 () = voters => {}
             }
         })));
-        Ok(Self { me, local, network, state, indexed, unheard_ms_max, stop, keeper })
+        let handover_turn = Mutex::default();
+        Ok(Self { me, local, network, state, indexed, unheard_ms_max, stop, keeper, handover_turn })
     }
 
     /// Makes this node the only voter of a new cluster; on a node that is in one, nothing.

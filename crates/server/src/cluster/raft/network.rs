@@ -74,7 +74,7 @@ impl Network {
         self.clients.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn client(&self, node: RaftId, address: String) -> Result<Client, ConnectError> {
+    pub(super) fn client(&self, node: RaftId, address: String) -> Result<Client, ConnectError> {
         let target = self.target(node, address);
         if let Some((at, client)) = self.clients().get(&node)
             && *at == target.address

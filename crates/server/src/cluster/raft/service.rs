@@ -24,7 +24,9 @@ use serde::Serialize;
 use tonic::{Request, Response, Status};
 use wire::{
     Message as _,
-    v1::{ControlCommand, ProposeReply, ProposeRequest, RaftMessage},
+    v1::{
+        ControlCommand, ProposeReply, ProposeRequest, RaftMessage, TakeLeadReply, TakeLeadRequest,
+    },
 };
 
 use super::{
@@ -192,9 +194,11 @@ impl raft_server::Raft for RaftService {
 
     async fn take_lead(
         &self,
-        _: Request<wire::v1::TakeLeadRequest>,
-    ) -> Result<Response<wire::v1::TakeLeadReply>, Status> {
-        Err(Status::unimplemented("TakeLead"))
+        request: Request<TakeLeadRequest>,
+    ) -> Result<Response<TakeLeadReply>, Status> {
+        let leader = self.identify_voter(&request)?;
+        self.local.take_lead(leader, request.get_ref().term).await?;
+        Ok(Response::new(TakeLeadReply {}))
     }
 
     async fn propose(

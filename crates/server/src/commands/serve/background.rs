@@ -187,7 +187,10 @@ fn spawn_key_rotation(
 }
 
 /// Cancels an endless task at shutdown.
-async fn until(mut stop: Stop, task: impl Future<Output = ()>) -> Result<(), ServerError> {
+pub(super) async fn until(
+    mut stop: Stop,
+    task: impl Future<Output = ()>,
+) -> Result<(), ServerError> {
     tokio::select! {
         () = stop.stopped() => Ok(()),
         () = task => Ok(()),

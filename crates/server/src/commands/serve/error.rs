@@ -22,6 +22,9 @@ pub enum ServerError {
     /// The Unix socket.
     #[error("cannot listen on `{}`: {}", .0.display(), .1)]
     ListenUnix(std::path::PathBuf, std::io::Error),
+    /// The watchdog's thread.
+    #[error("cannot start the watchdog: {0}")]
+    Watchdog(std::io::Error),
     /// The decision log's file.
     #[error("cannot open the decision log `{}`: {}", .0.display(), .1)]
     DecisionLog(std::path::PathBuf, std::io::Error),

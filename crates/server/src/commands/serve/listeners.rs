@@ -13,12 +13,14 @@ use super::{
     background::done,
     probes::Probes,
     services::{Services, Started},
+    stand_in::StandIn,
 };
 use crate::{
     api::{
         grpc::router,
-        http::{CheckRoutes, Starting},
+        http::CheckRoutes,
         listener::{self, Handler, Limits, Proxies, Transport, UnixPort},
+        unfit::Refusing,
     },
     authn::federation::Federation,
     authz::checks::Checks,
@@ -35,6 +37,8 @@ use crate::{
 
 /// The time that waiting calls get to succeed at shutdown, before the node ends their waits.
 const GRACE: Duration = Duration::from_secs(3);
+const STARTING: &str =
+    "this node is starting: it reads its data directory, or waits for its cluster";
 
 pub(super) struct Listeners {
     http: HttpPorts,
@@ -104,7 +108,8 @@ impl Listeners {
         let http =
             HttpPorts { aws: aws.map(Arc::new), unix: unix.map(Arc::new), certificate, limits };
         let ((stopper, stop), mut task) = (shutdown::pair(), JoinSet::new());
-        task.spawn(http.serve((Starting.into(), Starting.into()), config, &probes.metrics, stop));
+        let starting = Arc::new(Refusing(STARTING.to_owned()));
+        task.spawn(http.serve((starting.clone(), starting), config, &probes.metrics, stop));
         Ok((Self { http, grpc, budget, starting: (stopper, task), host }, probes))
     }
 
@@ -123,6 +128,16 @@ impl Listeners {
     /// Returns a second handle on the gRPC port, for use before the node runs.
     pub(super) fn share_grpc(&self) -> std::io::Result<TcpListener> {
         TcpListener::from_std(socket2::SockRef::from(&self.grpc).try_clone()?.into())
+    }
+
+    pub(super) fn stand_in(&self, probes: &Probes, core: Core) -> StandIn {
+        StandIn {
+            aws: self.http.aws.as_ref().map(Arc::downgrade).unwrap_or_default(),
+            certificate: self.http.certificate.clone(),
+            ops: probes.port.clone(),
+            metrics: probes.metrics.clone(),
+            core,
+        }
     }
 
     pub(super) fn spawn(

@@ -1,7 +1,10 @@
 //! The operations listener, which runs from before start-up until after shutdown, and the
 //! notifications for systemd.
 
-use std::{sync::Arc, time::Duration};
+use std::{
+    sync::{Arc, Weak},
+    time::Duration,
+};
 
 use sd_notify::NotifyState;
 use store::StoreHandle;
@@ -14,7 +17,7 @@ use tokio::{
 use super::Host;
 use crate::{
     api::{
-        listener::{self, Limits},
+        listener::{self, Limits, Transport},
         ops::{Condition, Ops, health},
     },
     audit::Audit,
@@ -37,6 +40,7 @@ pub(super) enum Phase {
 
 pub(super) struct Probes {
     pub(super) metrics: Arc<Metrics>,
+    pub(super) port: Weak<TcpListener>,
     phase: watch::Sender<Phase>,
     stopper: Stopper,
     task: JoinHandle<()>,
@@ -50,7 +54,10 @@ impl Probes {
         let (scraped, mut starting) = (probed.clone(), probed.clone());
         let readiness = Box::new(move || conditions(&probed.borrow()));
         let refresh = Box::new(move || {
-            if let Phase::Running { cluster, store, .. } = &*scraped.borrow() {
+            // At a stalled node, these could block.
+            if let Phase::Running { cluster, store, .. } = &*scraped.borrow()
+                && cluster.core.vitals().rotation().stall.is_none()
+            {
                 health::refresh_gauges(cluster, store);
                 signals::refresh_gauges(cluster);
             }
@@ -58,9 +65,13 @@ impl Probes {
         let ops = Arc::new(Ops::new(metrics.clone(), readiness, refresh));
         let open = metrics.connections.get_or_create_owned(&Listener { listener: "ops" });
         let (stopper, stop) = shutdown::pair();
+        let listener = listener.map(Arc::new);
+        let port = listener.as_ref().map(Arc::downgrade).unwrap_or_default();
         let task = tokio::spawn(async move {
             let Some(listener) = listener else { return };
-            let mut served = std::pin::pin!(listener::serve(listener, ops, limits, open, stop));
+            let served =
+                listener::serve_port(Transport::default(), listener, ops, limits, open, stop);
+            let mut served = std::pin::pin!(served);
             // A long replay, or a wait for the seeds, must not run into systemd's start timeout.
             while matches!(*starting.borrow_and_update(), Phase::Starting) {
                 notify(host, NotifyState::ExtendTimeoutUsec(EXTEND_BY_US));
@@ -70,7 +81,7 @@ impl Probes {
             }
             served.await;
         });
-        Self { metrics, phase, stopper, task, host }
+        Self { metrics, port, phase, stopper, task, host }
     }
 
     pub(super) fn enter(&self, phase: Phase) {

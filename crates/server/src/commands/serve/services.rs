@@ -213,6 +213,7 @@ impl Services {
     pub(super) fn http(&self, console: Console, resources: Arc<Resources>) -> Routes {
         let Self { callers, checks, .. } = self;
         Routes {
+            core: self.started.cluster.core.clone(),
             rate_limits: callers.authenticator.rate_limits.clone(),
             aws: self.aws.clone(),
             console,

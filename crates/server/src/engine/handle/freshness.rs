@@ -1,11 +1,11 @@
-//! Applies the staleness bound and the serving lease to a read.
+//! Decides whether the node may answer: its stall, its staleness bound and its serving lease.
 //!
 //! **Invariants.** The clock is read for each request, so a process that resumes after a pause
 //! refuses before its node task has run.
 
 use node::Node;
 
-use super::{Core, NoAnswer};
+use super::{Core, NoAnswer, Vitals};
 
 impl Core {
     /// Returns the staleness that a check reports, in milliseconds. Call it under the read lock.
@@ -19,12 +19,39 @@ impl Core {
     /// Checks that the node may authenticate and answer a client. Call it under the read lock.
     ///
     /// # Errors
-    /// When the node does not serve, or fails [`Node::check_fresh_to_serve`].
+    /// When the node is stalled, does not serve, or fails [`Node::check_fresh_to_serve`].
     pub fn check_serving(&self, node: &Node) -> Result<(), NoAnswer> {
+        self.check_progress()?;
         if !node.serves() {
             return Err(NoAnswer::NotServing);
         }
         Ok(node.check_fresh_to_serve(self.now())?)
+    }
+
+    /// As [`Self::check_serving`]. It takes the read lock itself, unless the node is stalled.
+    pub(crate) fn check_fit_for_calls(&self) -> Result<(), NoAnswer> {
+        self.check_progress()?;
+        self.peek(|node| self.check_serving(node))?
+    }
+
+    /// As [`Self::check_fit_for_calls`], for authorization checks.
+    pub(crate) fn check_fit(&self) -> Result<(), NoAnswer> {
+        self.check_fit_for_calls()?;
+        self.peek(|node| self.check_freshness(node).map(drop))?
+    }
+
+    /// Records in the vitals whether the node's state lets it answer checks.
+    pub(crate) fn note_fitness(&self) {
+        let is_fit = self.peek(|node| node.serves() && self.check_freshness(node).is_ok());
+        self.vitals().change(|rotation| rotation.is_unfit = is_fit != Ok(true));
+    }
+
+    pub(crate) fn vitals(&self) -> &Vitals {
+        &self.shared.vitals
+    }
+
+    fn check_progress(&self) -> Result<(), NoAnswer> {
+        self.vitals().rotation().stall.map_or(Ok(()), |stall| Err(stall.into()))
     }
 
     /// Holds an answer until `lsn` is durable, and returns the milliseconds that this took. It ends

@@ -196,6 +196,7 @@ impl Task {
         let mut read_lsn = self.shared.read_lsn.subscribe();
         let mut messages = Vec::with_capacity(BATCH_MAX);
         loop {
+            self.shared.vitals.turn.begin();
             let (pause, takes_in) = (self.pause(), self.inbox.is_empty() && self.has_room());
             let (gathers, goes_on) = (self.gathers(), !self.inbox.is_empty() && self.has_room());
             let woken = tokio::select! {
@@ -529,7 +530,10 @@ impl Task {
         self.appending = Some(bytes);
         let (durable, metrics) = (self.durable.clone(), Arc::clone(&self.shared.metrics));
         let (started, count) = (Instant::now(), records.len());
+        let vitals = self.shared.vitals.clone();
+        vitals.append.begin();
         let done: store::Done = Box::new(move |result| {
+            vitals.append.end();
             metrics.committed(count, bytes, started.elapsed());
             durable.send_replace(match result {
                 Ok(committed) => Durable::Upto(committed.last_lsn),
@@ -543,6 +547,7 @@ impl Task {
 impl Drop for Task {
     /// Whoever reads or waits must not wait for what is gone.
     fn drop(&mut self) {
+        self.shared.vitals.turn.end();
         self.shared.progress.send_modify(|progress| progress.ended = true);
     }
 }

@@ -6,7 +6,7 @@ use prometheus_client::{
     registry::Registry,
 };
 
-use super::{Count, Peer, Seconds, add};
+use super::{Count, Peer, Seconds, StalledPart, add};
 
 /// A file system, by its name in a `DiskReport`.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
@@ -20,6 +20,8 @@ pub(crate) struct Signals {
     pub(crate) clock: Seconds,
     disk_free: Family<Disk, Count>,
     disk_total: Family<Disk, Count>,
+    pub(crate) stalled: Family<StalledPart, Count>,
+    pub(crate) draining: Count,
     pub(crate) kek_missing: Count,
     pub(crate) profile_missing: Count,
     pub(crate) may_still_serve: Count,
@@ -50,6 +52,8 @@ impl Signals {
         add(r, "clock_timestamp_seconds", "The wall clock", &self.clock);
         add(r, "disk_free_bytes", "The space that the node can still use", &self.disk_free);
         add(r, "disk_total_bytes", "The size of the file system", &self.disk_total);
+        add(r, "stalled", "1: this part of the node makes no progress", &self.stalled);
+        add(r, "draining", "1: the operator has drained the node", &self.draining);
         add(r, "kek_missing", "1: a restart would not find the KEK", &self.kek_missing);
         add(r, "profile_missing", "1: the production profile is off", &self.profile_missing);
         let help = "Removed replicas that may still serve";

@@ -3,6 +3,7 @@
 pub(crate) mod accounts;
 pub(crate) mod backup;
 pub(crate) mod certificates;
+pub(crate) mod drain;
 pub(crate) mod emergency;
 pub(crate) mod join_tokens;
 pub(crate) mod keys;

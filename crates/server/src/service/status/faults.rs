@@ -2,10 +2,11 @@
 
 use wire::v1::NodeFault;
 
-use crate::cluster::Cluster;
+use crate::cluster::{Cluster, freshness::obstacles, rotation, sightings};
 
-/// Takes no lock for long and reads no file, so a stalled node can answer too.
+/// Takes no lock for long and reads no file.
 pub(super) fn list(cluster: &Cluster) -> Vec<NodeFault> {
-    let sources: &[fn(&Cluster) -> Vec<NodeFault>] = &[crate::cluster::sightings::faults];
+    let sources: &[fn(&Cluster) -> Vec<NodeFault>] =
+        &[obstacles::faults, rotation::faults, sightings::faults];
     sources.iter().flat_map(|source| source(cluster)).collect()
 }

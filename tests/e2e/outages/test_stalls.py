@@ -1,0 +1,130 @@
+"""Nodes that run but make no progress: a hung disk, a hung process, and a link with a wrong MTU."""
+
+import json
+import os
+import signal
+import subprocess
+import time
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+import requests
+from botocore.exceptions import ClientError
+from support import disk
+from support.check_clients import make_user, policy
+from support.cluster import START_SECONDS, answers_200, binary, eventually, metric_at
+from support.outage_site import CHECK, Site
+from support.servers import Servers
+
+STALL = "--health-stall-ms=4000"
+
+
+@pytest.fixture
+def first_disk(tmp_path):
+    """The data directory of the first of `servers`."""
+    if why := disk.why_unavailable():
+        pytest.skip(why)
+    made = disk.Disk(tmp_path / "node0", 256)
+    made.mount()
+    yield made
+    made.unmount()
+
+
+@pytest.mark.expects_alarm("this node is stalled")
+def test_a_leader_with_a_hung_disk_leaves_rotation(first_disk, tmp_path):
+    with Servers(tmp_path) as servers:
+        site = Site(servers, 3, STALL)
+        sick, *others = site.writers
+        for other in others:
+            other.writ("node", "drain", "--data-dir", other.data_dir)
+        number = sick.identity()["node"]
+        eventually(lambda: metric_at(sick.ops, "writ_raft_leader") == number, START_SECONDS)
+        for other in others:
+            other.writ("node", "drain", "--resume", "--data-dir", other.data_dir)
+
+        with ThreadPoolExecutor() as pool, first_disk.frozen():
+            cut_off = pool.submit(sick.iam().create_user, UserName="late")
+            others[0].iam().delete_user_policy(UserName="eve", PolicyName="own")
+            with pytest.raises(ClientError, match=r"is stalled: its disk.*may still take effect"):
+                cut_off.result(START_SECONDS)
+            assert "[-]progress" in requests.get(f"http://{sick.ops}/readyz", timeout=3).text
+            refusal = site.post_check(sick.aws)
+            assert (refusal.status_code, refusal.headers["x-writ-unfit"]) == (503, "true")
+            assert metric_at(sick.ops, 'writ_stalled{part="disk"}') == 1
+            eventually(
+                lambda: metric_at(others[0].ops, "writ_raft_leader") not in (0, number),
+                START_SECONDS,
+                "another leader",
+            )
+            doctor = servers.writ("doctor")
+            assert doctor.returncode == 1 and "its disk" in doctor.stdout, doctor.stdout
+            assert all(answers_200(f"http://{it.ops}/readyz") for it in [*others, site.replica])
+        eventually(lambda: site.check(sick).get("allowed") is False, START_SECONDS, "a denial")
+        sick.ready().logs("makes progress again")
+
+
+@pytest.mark.expects_alarm("this node is stalled")
+def test_an_idle_node_finds_its_hung_disk_but_a_pause_is_no_stall(first_disk, tmp_path):
+    with Servers(tmp_path) as servers:
+        node = servers.writer("--init", "--health-stall-ms=2000").start().ready()
+        node.process.send_signal(signal.SIGSTOP)
+        with first_disk.frozen():
+            # The pause and the freeze outlast the limit, but the process sees only their end.
+            time.sleep(3)
+            node.process.send_signal(signal.SIGCONT)
+            assert answers_200(f"http://{node.ops}/readyz")
+            eventually(lambda: not answers_200(f"http://{node.ops}/readyz"), START_SECONDS)
+        node.ready()
+
+
+def test_a_node_whose_log_is_not_read_still_says_that_it_is_stalled(servers):
+    node = servers.writer()
+    listen = ["--listen-aws", node.aws, "--listen-grpc", node.grpc, "--listen-ops", node.ops]
+    flags = ["--data-dir", node.data_dir, *listen, *node.flags, "--init", "--log=trace", STALL]
+    environment = os.environ | {"TOKIO_WORKER_THREADS": "2"}
+    node.process = subprocess.Popen(
+        [binary(), "server", *flags], stderr=subprocess.PIPE, env=environment
+    )
+
+    def text_at(url):
+        try:
+            return requests.get(url, timeout=1).text
+        except requests.RequestException:
+            return ""
+
+    def reads_until_ready():
+        node.process.stderr.read()
+        return text_at(f"http://{node.ops}/readyz") == "ok\n"
+
+    with node.process.stderr:
+        os.set_blocking(node.process.stderr.fileno(), False)
+        eventually(reads_until_ready, 2 * START_SECONDS)
+        for url in f"{node.ops}/readyz", f"{node.ops}/livez", f"{node.aws}/v1/check":
+            eventually(lambda at=url: "main task has not run" in text_at(f"http://{at}"), 60, url)
+        eventually(reads_until_ready, 2 * START_SECONDS)
+
+
+def test_a_node_behind_a_wrong_mtu_reports_its_true_age_and_the_cause(deployment):
+    deployment.iam(1, lambda iam: make_user(iam, "eve", {"Action": "s3:*"}))
+    deployment.wait()
+    deployment.network.drop_large_packets(3)
+    large = policy({"Action": [f"s3:Get{number}" for number in range(200)]})
+    deployment.iam(1, lambda iam: iam.create_policy(PolicyName="large", PolicyDocument=large))
+    deployment.iam(1, lambda iam: iam.delete_user_policy(UserName="eve", PolicyName="own"))
+    revoked = time.monotonic()
+    flags = [f"--{name}={value}" for name, value in CHECK.items()]
+
+    def check():
+        done = deployment.writ(3, "check", *flags, "-o=json", "--endpoint", deployment.grpc(3))
+        return json.loads(done.stdout)
+
+    def names_the_cause():
+        age_ms, reply = (time.monotonic() - revoked) * 1000, check()
+        assert int(reply["staleness_ms"]) >= age_ms, reply
+        return age_ms > 12_000 and "drops large packets" in deployment.output(3)
+
+    eventually(names_the_cause, 60, "the cause in the log")
+    doctor = deployment.writ(3, "doctor")
+    assert doctor.returncode == 1 and "check the MTU" in doctor.stdout, doctor.stdout
+    deployment.network.heal()
+    eventually(lambda: int(check()["staleness_ms"]) < 5000, 60, "a fresh state")
