@@ -13,11 +13,12 @@ from support import DEPLOY, eventually
 
 NAMES = ["replica", "writer-1", "writer-2", "writer-3"]
 STOPPING = "[-]process stopping\nnot ready\n"
+DRAINED = "[-]rotation drained: `writ node drain --resume` puts the node back\nnot ready\n"
 NO_LEASE = "[-]freshness no serving lease\nnot ready\n"
 
 
 class Node(ThreadingHTTPServer):
-    """Answers `/readyz` with `readiness`, `/name` with its name, and all else with 503."""
+    """Answers `/readyz` with `readiness`, `/name` with its name, and refuses all else."""
 
     def __init__(self, name: str):
         super().__init__(("127.0.0.1", 0), Handler)
@@ -49,7 +50,8 @@ class Handler(BaseHTTPRequestHandler):
             status, text = 200, node.name
         else:
             node.refused += 1
-            status, text = 503, "it may still take effect"
+            is_unfit = self.path == "/unfit"
+            status, text = int(self.headers["x-writ-unfit-status"]) if is_unfit else 503, "refused"
         head = f"HTTP/1.1 {status} Reply\r\ncontent-length: {len(text)}\r\n\r\n"
         self.wfile.write(f"{head}{text}".encode())
 
@@ -104,7 +106,7 @@ def test_a_node_that_is_down_loses_its_open_connections(balancer):
     assert name_at(balancer.connect(7401)).startswith("writer")
 
 
-@pytest.mark.parametrize("readiness", [STOPPING])
+@pytest.mark.parametrize("readiness", [STOPPING, DRAINED])
 def test_a_node_that_drains_keeps_its_open_connections_and_gets_no_new_ones(balancer, readiness):
     connection = balancer.connect(7401)
     assert name_at(connection) == "replica"
@@ -115,28 +117,11 @@ def test_a_node_that_drains_keeps_its_open_connections_and_gets_no_new_ones(bala
     assert name_at(balancer.connect(7401)) == "replica"
 
 
-@pytest.mark.parametrize(
-    ("method", "path", "body", "is_repeated"),
-    [
-        ("POST", "/", "Action=GetUser&Version=2010-05-08", True),
-        ("POST", "/", "Version=2010-05-08&Action=ListUsers", True),
-        ("POST", "/v1/check", "{}", True),
-        ("POST", "/v1/check/batch", "{}", True),
-        ("POST", "/v1/CreateJoinToken", "{}", False),
-        ("POST", "/v1/CreateGrant", '{"reason": "&Action=GetUser&"}', False),
-        ("POST", "/", "Action=CreateAccessKey&UserName=GetUser", False),
-        ("POST", "/", "Action=GetSessionToken", False),
-        ("GET", "/?Action=CreateAccessKey", None, False),
-        ("POST", "/?Action=CreateAccessKey", "Action=GetUser", False),
-        ("POST", "/scim/v2/Users", "{}", False),
-        # This read waits for the other writers, so each attempt would fail slowly.
-        ("POST", "/~latest/", "Action=GetUser", False),
-    ],
-)
-def test_only_a_harmless_request_is_repeated_after_a_503(balancer, method, path, body, is_repeated):
+@pytest.mark.parametrize(("path", "is_repeated"), [("/unfit", True), ("/", False)])
+def test_only_the_refusal_of_an_unfit_node_is_repeated(balancer, path, is_repeated):
     connection = balancer.connect(7400)
-    connection.request(method, path, body)
-    assert connection.getresponse().status == 503
+    connection.request("POST", path, "Action=CreateAccessKey")
+    assert connection.getresponse().status == (502 if is_repeated else 503)
     attempts = [node.refused for node in balancer.nodes.values() if node.refused]
     assert len(attempts) > 1 if is_repeated else attempts == [1]
 
