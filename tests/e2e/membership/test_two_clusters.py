@@ -106,6 +106,14 @@ def test_a_second_cluster_uses_an_archive_only_when_told_to_and_is_named(servers
     finding(first, "clusters", "problem", cluster_of(second))
 
 
+def test_init_founds_a_cluster_beside_the_folder_of_a_stopped_one(servers):
+    archive = Archive(servers)
+    first = archive.found()
+    first.stop()
+    second = servers.writer(archive.setting, "--init").start().ready()
+    second.logs(f"another cluster has written to the archive's folder `{cluster_of(first)}")
+
+
 @pytest.mark.expects_alarm("the archive is behind")
 def test_seeds_found_no_cluster_while_the_archive_is_down_or_holds_one(servers):
     archive, ((node,), _) = Archive(servers), seeded(servers, 1)

@@ -142,7 +142,7 @@ pub async fn prepare(config: &Config) -> Result<Ready, BootstrapError> {
     }
     match (config.init, kek) {
         (true, Some(kek)) => {
-            match founding::check_archive(config).await {
+            match founding::check_archive(config, &kek.newest()).await {
                 Ok(()) => {}
                 Err(used @ Obstacle::Used(_)) => {
                     return Err(BootstrapError::ArchiveInUse(used.to_string()));

@@ -1,6 +1,6 @@
 //! Finds the folders of other clusters in an archive.
 //!
-//! **Invariants.** It reads only names. Without such a folder, a look takes one request. A failed
+//! **Invariants.** A writer reads only names. Without such a folder, a look takes one request. A failed
 //! look changes no finding, and delays no upload.
 
 use std::{collections::BTreeMap, convert::Infallible, time::Duration};
@@ -19,6 +19,7 @@ use crate::{
         Cluster,
         sightings::{Sighting, Source},
     },
+    crypto::pki::KeyEncryptionKey,
     runtime::clock,
 };
 
@@ -31,12 +32,29 @@ const PAUSE_MAX: Duration = Duration::from_secs(60);
 /// The newest object of each writer in a timeline.
 type Ends = BTreeMap<NodeId, Name>;
 
-/// Returns the ids of the clusters that have a folder in the archive.
-pub(crate) async fn cluster_ids(storage: &Storage) -> Result<Vec<String>, Error> {
-    let names = storage.list("", "").await?;
-    let mut ids: Vec<_> = names.iter().filter_map(|it| cluster_of(it)).map(str::to_owned).collect();
-    ids.dedup();
-    Ok(ids)
+/// Returns the names of the archive's timelines.
+pub(crate) async fn timelines(storage: &Storage) -> Result<Vec<String>, Error> {
+    let mut names = storage.list("", "").await?;
+    names.retain(|name| cluster_of(name).is_some());
+    Ok(names)
+}
+
+/// Whether a writer has uploaded lately, and has recorded no stop that `kek` can read.
+pub(crate) async fn may_run(
+    storage: &Storage,
+    timeline: &str,
+    kek: &KeyEncryptionKey,
+) -> Result<bool, Error> {
+    let ends = read_ends(storage, timeline, &Ends::new()).await?;
+    let is_recent =
+        |end: &Name| clock::wall().ms().saturating_sub(end.created_ms) < SILENT_AFTER_MS;
+    for (node, end) in ends.into_iter().filter(|(_, end)| is_recent(end)) {
+        let folder = Folder { storage: storage.clone(), timeline: timeline.to_owned(), node };
+        if !folder.read(end, [kek.clone()].into()).await?.is_ok_and(|it| it.message.is_stop) {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }
 
 /// Reports each timeline that keeps a restore from choosing this writer's own.
@@ -56,8 +74,8 @@ async fn look(
     own: &Folder,
     timelines: &mut BTreeMap<String, Ends>,
 ) -> Result<Vec<Sighting>, Error> {
-    let mut names = own.storage.list("", "").await?;
-    names.retain(|name| cluster_of(name).is_some() && *name != own.timeline);
+    let mut names = self::timelines(&own.storage).await?;
+    names.retain(|name| *name != own.timeline);
     timelines.retain(|name, _| names.contains(name));
     if names.is_empty() {
         return Ok(Vec::new());

@@ -61,16 +61,18 @@ pub async fn prepare(config: &Config, discovery: &Arc<Discovery>) -> Result<Read
                 tokio::time::sleep_until(listened.into()).await;
                 continue;
             }
-            Step::Found => match founding::check_archive(config).await {
-                Ok(()) => {
-                    let kek = kek.expect("only a writer answers as a seed");
-                    tracing::info!("every seed is empty: founding the cluster");
-                    let (local, init) = init(config, &kek.newest())?;
-                    data_dir::removed::set_aside(&config.data_dir)?;
-                    return create(config, local, Some(kek), Some(init));
+            Step::Found => {
+                let newest = kek.as_ref().expect("only a writer answers as a seed").newest();
+                match founding::check_archive(config, &newest).await {
+                    Ok(()) => {
+                        tracing::info!("every seed is empty: founding the cluster");
+                        let (local, init) = init(config, &newest)?;
+                        data_dir::removed::set_aside(&config.data_dir)?;
+                        return create(config, local, kek, Some(init));
+                    }
+                    Err(obstacle) => (obstacle.to_string(), LIST_AGAIN_AFTER),
                 }
-                Err(obstacle) => (obstacle.to_string(), LIST_AGAIN_AFTER),
-            },
+            }
             Step::Join { members, ca_fingerprint } => {
                 let sign = |request: &mut _| discovery.sign_join(request);
                 match join_through(config, &members, &ca_fingerprint, sign).await {
