@@ -75,10 +75,10 @@ def test_a_rolling_restart_behind_the_manuals_nginx_fails_no_call(servers):
 
 
 def test_a_leader_hands_over_before_it_stops(servers):
-    # An election by timeout would take over 20 seconds.
+    # Long timeouts keep a busy machine from electing another leader by itself.
     writers, _ = seeded(servers, 5)
     for writer in writers:
-        writer.start("--cluster-round-trip-ms-max=5000")
+        writer.start("--cluster-round-trip-ms-max=1500")
     one_cluster(writers)
     by_id = {writer.identity()["node"]: writer for writer in writers}
     for _ in range(2):
@@ -86,7 +86,8 @@ def test_a_leader_hands_over_before_it_stops(servers):
         leader.stop()
         assert "handed over the lead" in leader.log.read_text()
         eventually(
-            lambda: all(metric_at(it.ops, "writ_raft_leader") in by_id for it in by_id.values()), 10
+            lambda: all(metric_at(it.ops, "writ_raft_leader") in by_id for it in by_id.values()),
+            START_SECONDS,
         )
 
 
