@@ -41,6 +41,8 @@ def test_a_cluster_and_its_restore_name_each_other(servers):
     finding(new.write_context(), "clusters", "problem", "the original of this restored cluster")
     assert [metric_at(node.ops, "writ_other_clusters") for node in (old, new)] == [1, 1]
 
+    early = servers.writ("node", "confirm-old-stopped")
+    assert early.returncode == 1 and f"node 1 still runs at {old.grpc}" in early.stderr
     destroy(old, replica)
     assert json.loads(new.writ("node", "confirm-old-stopped", "-o", "json")) == {"stopped": [1, 2]}
     assert " on every node" in new.writ("user", "disable", "eve")

@@ -77,6 +77,14 @@ pub(crate) async fn watch(cluster: Arc<Cluster>, seeds: Vec<String>) {
     }
 }
 
+/// Returns the address of a node from before a restore, if that node still answers there.
+pub(crate) async fn of_running_old_node(cluster: &Cluster, node: NodeId) -> Option<String> {
+    let entry = cluster.rules().0.node(node).filter(|entry| entry.predates_restore())?.clone();
+    let answers = ask(cluster, vec![(entry.grpc_address, ServerName::AnyNode)]).await;
+    let is_it = |it: &Presented| it.node == node.0 && it.cluster_id == cluster.local.cluster_id;
+    answers.into_iter().find_map(|(address, it)| it.filter(is_it).map(|_| address))
+}
+
 fn writers(node: &Node) -> Vec<Writer> {
     let writers = node.control().writers().map(|entry| Writer {
         node: entry.node.0,

@@ -18,7 +18,7 @@ use crate::{
         Cluster,
         bootstrap::writer_proof,
         control::{self, CommandError},
-        membership::{departure, drain, removal, unshared},
+        membership::{addresses, departure, drain, removal, unshared},
     },
     crypto::chain::Lineage,
     runtime::{clock, random},
@@ -157,6 +157,13 @@ async fn remove(cluster: &Cluster, request: v1::RemoveNodeRequest) -> Result<Str
         // It would not be told when the others can do without it.
         let message = format!("node {node} does not remove itself: ask another writer");
         return Err(Error::precondition(message));
+    }
+    if request.stopped
+        && let Some(address) = addresses::of_running_old_node(cluster, NodeId(node)).await
+    {
+        return Err(Error::precondition(format!(
+            "node {node} still runs at {address}: stop it first"
+        )));
     }
     if is_removed {
         voters_without(cluster, node).await?;
