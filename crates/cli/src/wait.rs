@@ -6,11 +6,13 @@
 //! **Must not know:** how progress is known.
 
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::{BTreeMap, BTreeSet, VecDeque},
     fmt::Write as _,
+    sync::{Mutex, PoisonError},
     time::Duration,
 };
 
+use futures_util::future::join_all;
 use rpc::json::to_value;
 use rpc::v1::propagation_client::PropagationClient;
 use serde_json::{Value, json};
@@ -30,6 +32,9 @@ use crate::{
 
 /// The start of each line about a removed node that no lease stops.
 pub(crate) const SERVING: &str = "may still serve";
+
+/// The most nodes at which the command waits at the same time.
+const AT_ONCE_MAX: usize = 16;
 
 /// The answers of one run, for `-o json`.
 #[derive(Default)]
@@ -94,16 +99,22 @@ async fn everything(
     let mut uncovered = BTreeMap::new();
     let (mut failures, mut told) = (Vec::new(), BTreeSet::new());
     let mut message = message.clone();
-    while let Some(address) = unasked.next() {
-        // Whatever a writer has that cannot be asked, it is not known to be anywhere else.
-        let connection = match session.connect(&address).await {
-            Ok(connection) => connection,
+    let mut replies = VecDeque::new();
+    loop {
+        if replies.is_empty() {
+            let addresses = std::iter::from_fn(|| unasked.next()).take(AT_ONCE_MAX).collect();
+            replies = wait_at_each(session, addresses, &message, output).await.into();
+        }
+        let Some((address, reply)) = replies.pop_front() else { break };
+        // A writer that cannot be asked may have writes that no other node has.
+        let reply = match reply {
+            Ok(reply) => reply,
             Err(error) => {
                 failures.push(error);
                 continue;
             }
         };
-        let outcome = match wait(connection, &message, output).await {
+        let outcome = match reply {
             Ok(outcome) => outcome,
             // What the first one refuses is the caller's fault, unless it answers nobody.
             Err(Error::Refused(why)) if is_unavailable(&why) || !unasked.answered.is_empty() => {
@@ -152,6 +163,26 @@ async fn everything(
         output.result(&uncovered.into_values().collect::<String>())?;
     }
     Ok(exit)
+}
+
+/// Waits at all addresses at once, because each may need a whole lease to fence the same node. The
+/// outer error of a result is a failure to connect.
+async fn wait_at_each(
+    session: &Session,
+    addresses: Vec<String>,
+    message: &WaitRequest,
+    output: &mut Output<'_>,
+) -> Vec<(String, Result<Result<WaitOutcome, Error>, Error>)> {
+    let output = &Mutex::new(output);
+    let show = |line: &str| output.lock().unwrap_or_else(PoisonError::into_inner).progress(line);
+    let waits = addresses.into_iter().map(|address| async move {
+        let reply = match session.connect(&address).await {
+            Ok(connection) => Ok(follow(connection, message, show).await),
+            Err(error) => Err(error),
+        };
+        (address, reply)
+    });
+    join_all(waits).await
 }
 
 /// Whom to ask: those that the caller named, then the writers that these know of besides. A context
@@ -214,6 +245,14 @@ pub(crate) async fn wait(
     message: &WaitRequest,
     output: &mut Output<'_>,
 ) -> Result<WaitOutcome, Error> {
+    follow(connection, message, |line| output.progress(line)).await
+}
+
+async fn follow(
+    connection: Connection,
+    message: &WaitRequest,
+    mut show: impl FnMut(&str) -> Result<(), Error>,
+) -> Result<WaitOutcome, Error> {
     let mut client = PropagationClient::new(connection);
     let mut request = tonic::Request::new(message.clone());
     // The node ends the wait itself; this ends it if the node does not.
@@ -233,7 +272,7 @@ pub(crate) async fn wait(
         };
         match event {
             Some(Event::Progress(progress)) if is_news(&progress.nodes, &shown) => {
-                output.progress(&progress_line(&progress.nodes))?;
+                show(&progress_line(&progress.nodes))?;
                 shown = progress.nodes;
             }
             Some(Event::Progress(_)) => (),
