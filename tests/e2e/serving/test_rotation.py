@@ -1,18 +1,29 @@
 """Planned restarts and drains behind a load balancer, for clients that do not retry."""
 
 import itertools
+import os
 import re
 import signal
+import socket
 import threading
 import time
 from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
+from urllib.parse import urlsplit
 
 import grpc
 import requests
 from botocore.exceptions import ClientError
 from support import programs
-from support.cluster import START_SECONDS, answers_200, eventually, metric_at
+from support.cluster import (
+    START_SECONDS,
+    answers_200,
+    end,
+    eventually,
+    free_base_port,
+    metric_at,
+    start_dev,
+)
 from support.outage_site import Site
 from support.seeds import one_cluster, seeded
 from support.shell_blocks import section
@@ -139,9 +150,27 @@ def test_sighup_reloads_the_log_filter_and_survives_a_wrong_file(servers):
     file.write_text('[log]\nfilter = "info,server=debug"\n[http]\nidle_timeout_s = 9')
     node.process.send_signal(signal.SIGHUP)
     node.logs('need a restart settings=["http.idle_timeout_s"]')
-    for count, wrong in enumerate(['[log]\nfilter = "server=loud"', "[lgo]", ""], 1):
+    filters = [f'[log]\nfilter = "{it}"' for it in ("server=loud", "warning")]
+    for count, wrong in enumerate([*filters, "[lgo]", ""], 1):
         file.write_text(wrong)
         node.process.send_signal(signal.SIGHUP)
         eventually(lambda n=count: node.log.read_text().count("previous settings") == n, 30, wrong)
     node.iam().list_users()
     node.logs("DEBUG")
+
+
+def test_the_nodes_of_writ_dev_end_with_their_terminal(tmp_path):
+    process, described = start_dev(tmp_path, free_base_port())
+    try:
+        # A closed terminal signals its whole process group.
+        for pid in process.pid, *(node["pid"] for node in described["nodes"]):
+            os.kill(pid, signal.SIGHUP)
+        for node in described["nodes"]:
+            eventually(lambda at=node["aws_endpoint"]: is_closed(at), START_SECONDS)
+    finally:
+        end(process)
+
+
+def is_closed(url):
+    with socket.socket() as probe:
+        return probe.connect_ex(("127.0.0.1", urlsplit(url).port)) != 0

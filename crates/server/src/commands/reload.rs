@@ -5,7 +5,9 @@
 use std::io;
 
 use tokio::signal::unix::{SignalKind, signal};
+use tracing::level_filters::LevelFilter;
 
+use super::dev::switch;
 use crate::{
     config::{Config, Flags, Setting},
     observability::telemetry::{LogFilter, Telemetry},
@@ -20,9 +22,12 @@ pub fn on_hangup(
     running: &Config,
     telemetry: &Telemetry,
 ) -> io::Result<impl Future<Output = ()> + Send + use<>> {
-    let mut hangups = signal(SignalKind::hangup())?;
+    // A node of `writ dev` must end with its terminal, as its parent does.
+    let is_dev = std::env::var_os(switch::VARIABLE).is_some();
+    let hangups = (!is_dev).then(|| signal(SignalKind::hangup())).transpose()?;
     let (running, filter) = (running.settings(), telemetry.filter.clone());
     Ok(async move {
+        let Some(mut hangups) = hangups else { return };
         while hangups.recv().await.is_some() {
             let flags = flags.clone();
             let read = tokio::task::spawn_blocking(move || read(flags)).await;
@@ -45,6 +50,14 @@ fn read(flags: Flags) -> Result<Config, String> {
 }
 
 fn apply(config: &Config, running: &[Setting], filter: &LogFilter) -> Result<(), String> {
+    // The filter's syntax takes a misspelt level for a module, and would then hide every alarm.
+    let is_word = |it: &&str| it.chars().all(char::is_alphabetic) && *it != "server";
+    let mut words = config.log.filter.split(',').map(str::trim).filter(is_word);
+    if let Some(word) = words.find(|word| word.parse::<LevelFilter>().is_err()) {
+        return Err(format!(
+            "`{word}` in `log.filter` is no level; for a crate, write `{word}=trace`"
+        ));
+    }
     filter.set(&config.log).map_err(|error| error.to_string())?;
     tracing::info!(log = config.log.filter, "reloaded the settings");
     // The route rules follow the file by themselves.

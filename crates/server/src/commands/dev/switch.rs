@@ -39,7 +39,7 @@ use crate::{
 };
 
 /// The environment variable in which `writ dev` gives a node its [`Settings`], as JSON.
-pub(super) const VARIABLE: &str = "WRIT_DEV_SWITCH";
+pub(in crate::commands) const VARIABLE: &str = "WRIT_DEV_SWITCH";
 const EXCHANGE_WITHIN: Duration = Duration::from_secs(10);
 const REACH_WITHIN: Duration = Duration::from_secs(60);
 
