@@ -44,7 +44,10 @@ pub(crate) async fn run(
     };
     output.show(format, text, || to_value(&reply))?;
     if leads {
-        output.progress("it still leads the control plane, because no other writer took over\n")?;
+        output.progress(
+            "it still leads the control plane, because no other writer took over. \
+             If all are drained or down, a load balancer has no writer left\n",
+        )?;
     }
     Ok(Exit::Ok)
 }

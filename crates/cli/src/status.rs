@@ -43,8 +43,8 @@ pub(crate) async fn run(
 ) -> Result<Exit, Error> {
     let members = Members::new(arguments.as_node, environment)?;
     let reply = best_view(&members, &arguments.common).await?;
-    let stale = find_stale(&members, &reply).await;
-    output.show(arguments.output, table(&reply, &stale), || json(&reply, &stale))?;
+    let (stale, refusals) = find_stale(&members, &reply).await;
+    output.show(arguments.output, table(&reply, &stale) + &refusals, || json(&reply, &stale))?;
     Ok(Exit::Ok)
 }
 
@@ -92,8 +92,9 @@ async fn view(member: &Member, within: Duration) -> Result<GetStatusReply, Statu
     Ok(ClusterClient::new(member.caller.clone()).get_status(request).await?.into_inner())
 }
 
-/// Only a node itself knows its age, so this also asks the running members that lag.
-async fn find_stale(members: &Members, reply: &GetStatusReply) -> Vec<Stale> {
+/// Only a node itself knows its age, so this also asks the running members that lag. It also
+/// returns a warning for each of those that says that it cannot serve.
+async fn find_stale(members: &Members, reply: &GetStatusReply) -> (Vec<Stale>, String) {
     let is_running = |it: &&NodeStatus| it.connected || it.heard_ms <= HEARD_WITHIN_MS;
     let running = reply.nodes.iter().filter(is_running);
     let running = running.filter_map(|it| Some((it.entry.as_ref()?, it.lag)));
@@ -102,18 +103,26 @@ async fn find_stale(members: &Members, reply: &GetStatusReply) -> Vec<Stale> {
     let lagging = running.iter().filter(|(entry, lag)| *lag > 0 && entry.node != reply.node);
     let asked = lagging.take(LAGGING_MAX).map(|(entry, _)| async move {
         let ask = async {
-            view(&members.connect(&entry.grpc_address).await.ok()?, LAGGING_WITHIN).await.ok()
+            let member = members.connect(&entry.grpc_address).await.ok()?;
+            Some(view(&member, LAGGING_WITHIN).await.map_err(|refusal| (entry.node, refusal)))
         };
         timeout(LAGGING_WITHIN, ask).await.ok().flatten()
     });
-    let views = join_all(asked).await;
+    let answers = Vec::from_iter(join_all(asked).await.into_iter().flatten());
+    let refusals = answers.iter().filter_map(|answer| answer.as_ref().err());
+    let refusals = refusals.filter(|(_, it)| it.code() == Code::Unavailable).map(|(node, it)| {
+        format!(
+            "warning: node {node} lags, and does not serve: {}\n",
+            crate::table::plain(it.message())
+        )
+    });
     let mut stale = Vec::new();
-    for view in [reply].into_iter().chain(views.iter().flatten()) {
+    for view in [reply].into_iter().chain(answers.iter().flatten()) {
         let runs = |writer: u32| running.iter().any(|(entry, _)| entry.node == writer);
         let writers = stale_writers(view).filter(|(writer, _)| runs(*writer));
         stale.extend(writers.map(|(writer, age_ms)| Stale { node: view.node, writer, age_ms }));
     }
-    stale
+    (stale, refusals.collect())
 }
 
 /// Returns the writers whose writes the view's node has lacked for too long, each with that time.

@@ -4,6 +4,7 @@ import json
 import os
 import signal
 import subprocess
+import tarfile
 import time
 from concurrent.futures import ThreadPoolExecutor
 
@@ -58,6 +59,16 @@ def test_a_leader_with_a_hung_disk_leaves_rotation(first_disk, tmp_path):
             )
             doctor = servers.writ("doctor")
             assert doctor.returncode == 1 and "its disk" in doctor.stdout, doctor.stdout
+            assert f"node {number} lags, and does not serve" in others[0].writ("status")
+            bundle = tmp_path / "bundle.tgz"
+            doctor = servers.writ("doctor", "--as-node", others[0].data_dir, "--bundle", bundle)
+            assert doctor.returncode == 1 and "is stalled: its disk" in doctor.stdout, doctor.stdout
+            with tarfile.open(bundle) as files:
+                assert (
+                    b"is stalled" in files.extractfile(f"writ-bundle/node-{number}/log.txt").read()
+                )
+            age = metric_at(sick.ops, "writ_staleness_seconds")
+            eventually(lambda: metric_at(sick.ops, "writ_staleness_seconds") > age, START_SECONDS)
             assert all(answers_200(f"http://{it.ops}/readyz") for it in [*others, site.replica])
         eventually(lambda: site.check(sick).get("allowed") is False, START_SECONDS, "a denial")
         sick.ready().logs("makes progress again")

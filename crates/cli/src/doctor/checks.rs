@@ -11,7 +11,7 @@ use std::collections::BTreeSet;
 use serde::Serialize;
 use wire::v1::{CertificateReport, DiskReport, NodeFault, Role, node_status::DigestState};
 
-use super::survey::Survey;
+use super::survey::{Report, Survey};
 use crate::status::stale_writers;
 
 const SKEW_WARNING_MS: u64 = 1_000;
@@ -66,7 +66,26 @@ pub(super) fn run(survey: &Survey) -> Vec<Finding> {
             add_fault(&mut findings, node, fault);
         }
     }
+    findings.extend(drained_writers(survey));
     findings
+}
+
+/// One drain is a warning of its node. All of them together are an outage.
+fn drained_writers(survey: &Survey) -> Vec<Finding> {
+    let mut check = Check::new("rotation");
+    let writers = || survey.reported().filter(|(node, _)| is_writer(survey, *node));
+    let is_drained = |report: &Report| report.reply.faults.iter().any(|it| it.check == check.name);
+    let is_unchecked = |node: &u32| {
+        is_writer(survey, *node) && is_up(survey, *node) && !survey.views.contains_key(node)
+    };
+    if writers().next().is_some()
+        && writers().all(|(_, report)| is_drained(report))
+        && !survey.members.keys().any(is_unchecked)
+    {
+        let detail = "every running writer is drained, so a load balancer has none".to_owned();
+        check.add(Level::Problem, None, detail, "run `writ node drain --resume` at a writer");
+    }
+    check.findings
 }
 
 /// Lists a fault that a node has found itself under its check, which then does not pass.

@@ -83,15 +83,22 @@ pub(crate) async fn log_stalls(cluster: Arc<Cluster>) {
     }
 }
 
-/// Reminds the operator of a drain.
+/// Reports a stall, and reminds the operator of a drain.
 pub(crate) fn faults(cluster: &Cluster) -> Vec<NodeFault> {
-    let fault = || NodeFault {
+    let rotation = cluster.core.vitals().rotation();
+    let stall = rotation.stall.map(|stall| NodeFault {
+        check: "progress".to_owned(),
+        text: stall.to_string(),
+        remedy: "check its volume and the kernel's log".to_owned(),
+        is_warning: false,
+    });
+    let drain = rotation.is_drained.then(|| NodeFault {
         check: "rotation".to_owned(),
         text: "it is drained, so its load balancer sends it no clients".to_owned(),
         remedy: "run `writ node drain --resume` on its machine".to_owned(),
         is_warning: true,
-    };
-    Vec::from_iter(cluster.core.vitals().rotation().is_drained.then(fault))
+    });
+    stall.into_iter().chain(drain).collect()
 }
 
 fn apply(cluster: &Cluster, is_drained: bool) {

@@ -15,6 +15,7 @@ use wire::{
 
 use super::{Call, Error, call::Permission};
 use crate::{
+    authz::check::Requester,
     config::{Config, Role},
     crypto::{chain::Validity, server_certificate::ServerCertificate},
     observability::recent_log,
@@ -34,7 +35,7 @@ pub(crate) struct Process {
 }
 
 pub(crate) async fn cluster(call: Call) -> Result<v1::GetStatusReply, Error> {
-    call.authorize(&GET_STATUS, "").await?;
+    authorize(&call, &GET_STATUS).await?;
     let cluster = &call.guard.cluster;
     cluster.survey().await?;
     let core = &cluster.core;
@@ -70,7 +71,7 @@ pub(crate) async fn node_and_process(
 ) -> Result<GetNodeReportReply, Error> {
     let mut reply = node(call.clone(), tls).await?;
     if with_details {
-        call.authorize(&GET_DETAILS, "").await?;
+        authorize(&call, &GET_DETAILS).await?;
         reply.settings = settings::all(&process.config);
         (reply.metrics, reply.log_lines) = ((process.scrape)(), recent_log::lines());
     } else {
@@ -92,7 +93,7 @@ pub(crate) async fn node(
     call: Call,
     tls: Option<&ServerCertificate>,
 ) -> Result<GetNodeReportReply, Error> {
-    call.authorize(&GET_STATUS, "").await?;
+    authorize(&call, &GET_STATUS).await?;
     let cluster = &call.guard.cluster;
     let disks::Reading { disks, last_backup_ms } = disks::read(cluster).await;
     let writer = signals::writer_report(cluster, last_backup_ms).await?;
@@ -119,6 +120,14 @@ pub(crate) async fn node(
         faults: faults::list(cluster),
         ..GetNodeReportReply::default()
     })
+}
+
+/// A node's certificate needs no policy, so its call need not wait for a disk that may hang.
+async fn authorize(call: &Call, permission: &Permission) -> Result<(), Error> {
+    if matches!(call.requester, Requester::Own) {
+        return Ok(());
+    }
+    call.authorize(permission, "").await
 }
 
 /// Reports on the first certificate in `pem`.

@@ -187,7 +187,9 @@ fn of_writers<'a>(
     let (mut check, missing) = (Check::new(name), list(survey.members.keys().filter(is_missing)));
     if !missing.is_empty() {
         let detail = format!("not checked on node {missing}");
-        check.add(Level::Warning, None, detail, "see the `members` check, or upgrade the node");
+        let is_old = survey.reported().any(|(node, _)| is_missing(&&node));
+        let action = if is_old { "upgrade the node" } else { "see the `members` check" };
+        check.add(Level::Warning, None, detail, action);
     }
     (check, reports)
 }

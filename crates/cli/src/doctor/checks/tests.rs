@@ -6,13 +6,22 @@ use wire::v1::{
 };
 
 use super::*;
-use crate::{Error, doctor::survey::Report};
+use crate::Error;
 
 #[test]
 fn a_slow_round_trip_is_not_clock_skew() {
     assert_eq!(with_report(|report| report.offset_ms = -2_000), "clocks Warning 3");
     assert_eq!(with_report(|report| report.offset_ms = 40_000), "clocks Problem 3");
     assert_eq!(with_report(|report| (report.offset_ms, report.error_ms) = (2_000, 1_500)), "");
+}
+
+#[test]
+fn draining_the_last_writer_is_a_problem() {
+    let drain = NodeFault { check: "rotation".into(), is_warning: true, ..NodeFault::default() };
+    assert_eq!(with_report(|report| report.reply.faults.push(drain.clone())), "rotation Warning 3");
+    let mut survey = healthy();
+    survey.reports.values_mut().flatten().for_each(|it| it.reply.faults.push(drain.clone()));
+    assert!(faults(&survey).ends_with("rotation Problem"), "{}", faults(&survey));
 }
 
 #[test]

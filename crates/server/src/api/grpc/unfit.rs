@@ -11,20 +11,30 @@ use std::{
     time::Duration,
 };
 
-use futures_util::future::BoxFuture;
-use http::{Request, Response};
+use futures_util::{FutureExt as _, future::BoxFuture};
+use http::{Request, Response, header::AUTHORIZATION};
 use rpc::v1::{peer_server, raft_server, replication_server};
-use tokio::{sync::mpsc, task::JoinSet, time::MissedTickBehavior};
+use tokio::{
+    sync::mpsc,
+    task::JoinSet,
+    time::{MissedTickBehavior, timeout},
+};
 use tokio_rustls::server::TlsStream;
 use tokio_stream::{Stream, StreamExt as _, wrappers::ReceiverStream};
 use tonic::{Status, transport::Error};
 use tower::Service;
 
-use super::listener::Connection;
-use crate::{engine::handle::Core, runtime::shutdown::Stop};
+use super::{listener::Connection, operations::row_at};
+use crate::{
+    engine::{handle::Core, vitals::Part},
+    runtime::shutdown::Stop,
+    service::operations::Row,
+};
 
 /// The least age of a connection that the node ends. The client's first call is sent by then.
 const END_EVERY: Duration = Duration::from_secs(1);
+/// The longest diagnosis of a stalled node. Its report waits three seconds for the disk.
+const DIAGNOSE_WITHIN: Duration = Duration::from_secs(5);
 /// The services that need no disk, or on which the rest of the cluster relies.
 const SERVED_IN_STALL: [&str; 4] = [
     raft_server::SERVICE_NAME,
@@ -35,8 +45,8 @@ const SERVED_IN_STALL: [&str; 4] = [
 
 type Accepted = io::Result<TlsStream<Connection>>;
 
-/// Passes each connection to a server until shutdown. tonic can send GOAWAY only on all connections
-/// of a server, when their source ends. So clients get servers of their own, which the node retires.
+/// Passes each connection to a server until shutdown. tonic sends GOAWAY only on all connections of
+/// a server, when their source ends. So clients get servers of their own, which the node retires.
 pub(super) async fn spread<F: Future<Output = Result<(), Error>> + Send + 'static>(
     incoming: impl Stream<Item = Accepted>,
     serve: impl Fn(ReceiverStream<Accepted>) -> F,
@@ -64,9 +74,8 @@ pub(super) async fn spread<F: Future<Output = Result<(), Error>> + Send + 'stati
                     drop(retiring.replace(std::mem::replace(&mut clients, start(&mut servers))));
                 }
                 Some(accepted) = incoming.next() => {
-                    let has_certificate = |it: &TlsStream<_>| it.get_ref().1.peer_certificates().is_some();
-                    let is_node = accepted.as_ref().is_ok_and(has_certificate);
-                    let _server_failed = if is_node { &nodes } else { &clients }.send(accepted).await;
+                    let source = if is_node(&accepted) { &nodes } else { &clients };
+                    let _server_failed = source.send(accepted).await;
                 }
             }
         }
@@ -74,7 +83,12 @@ pub(super) async fn spread<F: Future<Output = Result<(), Error>> + Send + 'stati
     servers.join_all().await.into_iter().collect()
 }
 
-/// Refuses calls with `UNAVAILABLE` while the node is stalled.
+fn is_node(accepted: &Accepted) -> bool {
+    accepted.as_ref().is_ok_and(|stream| stream.get_ref().1.peer_certificates().is_some())
+}
+
+/// Refuses calls with `UNAVAILABLE` while the node is stalled. While only a disk is, it still
+/// answers `writ doctor --as-node`.
 #[derive(Clone)]
 pub(super) struct UnlessStalled<S> {
     pub(super) core: Core,
@@ -100,7 +114,13 @@ where
         }
         let refusal = |why: String| Ok(Status::unavailable(why).into_http());
         if let Some(stall) = self.core.vitals().rotation().stall {
-            return Box::pin(std::future::ready(refusal(stall.to_string())));
+            let is_diagnosis = row_at(request.uri().path()).is_some_and(Row::is_diagnosis)
+                && !request.headers().contains_key(AUTHORIZATION);
+            if !is_diagnosis || stall.part == Part::Task {
+                return Box::pin(std::future::ready(refusal(stall.to_string())));
+            }
+            let call = timeout(DIAGNOSE_WITHIN, self.inner.call(request));
+            return Box::pin(call.map(move |it| it.unwrap_or_else(|_| refusal(stall.to_string()))));
         }
         let (core, call) = (self.core.clone(), self.inner.call(request));
         Box::pin(async move {

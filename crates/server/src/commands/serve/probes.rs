@@ -22,6 +22,7 @@ use crate::{
     },
     audit::Audit,
     cluster::Cluster,
+    engine::vitals::Part,
     observability::metrics::{Listener, Metrics},
     runtime::shutdown::{self, Stopper},
     service::status::signals,
@@ -54,12 +55,15 @@ impl Probes {
         let (scraped, mut starting) = (probed.clone(), probed.clone());
         let readiness = Box::new(move || conditions(&probed.borrow()));
         let refresh = Box::new(move || {
-            // At a stalled node, these could block.
-            if let Phase::Running { cluster, store, .. } = &*scraped.borrow()
-                && cluster.core.vitals().rotation().stall.is_none()
-            {
-                health::refresh_gauges(cluster, store);
-                signals::refresh_gauges(cluster);
+            let Phase::Running { cluster, store, .. } = &*scraped.borrow() else { return };
+            // The store's lock waits for a hung disk, and the node's lock for a stalled task.
+            match cluster.core.vitals().rotation().stall.map(|stall| stall.part) {
+                None => {
+                    health::refresh_gauges(cluster, store);
+                    signals::refresh_gauges(cluster);
+                }
+                Some(Part::Disk | Part::Audit) => cluster.core.refresh_gauges(),
+                Some(Part::Task) => {}
             }
         });
         let ops = Arc::new(Ops::new(metrics.clone(), readiness, refresh));
