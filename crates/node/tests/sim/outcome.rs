@@ -89,6 +89,8 @@ impl World {
 
     pub(crate) fn heal(&mut self) {
         self.cut.clear();
+        // A server tells its node of its snapshots at each start. Here a crash may come last.
+        (0..SIZE).for_each(|at| self.tell_snapshots(at));
         for _ in 0..60 {
             self.settle(100);
             let first = self.hosts[0].node.vector();
