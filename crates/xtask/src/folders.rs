@@ -31,8 +31,8 @@ const PROTOCOLS: &[&str] =
     &["aws", "checks", "console", "gateways", "grpc", "operations", "ops", "scim"];
 /// The modules of `api` that protocols may use.
 const SHARED: &[&str] = &["edge", "listener"];
-/// The files of `api` that declare the protocols and route to them.
-const ROUTERS: &[&str] = &["api/mod.rs", "api/http.rs"];
+/// The files of `api` that declare the protocols, and route or refuse the requests of all of them.
+const ROUTERS: &[&str] = &["api/mod.rs", "api/http.rs", "api/unfit.rs"];
 /// Code that would bypass `service/call.rs`.
 const BYPASSES: &[&str] =
     &[".execute(", "::execute", ".root_key", ".begin(", "Audit::begin", "audit::call"];

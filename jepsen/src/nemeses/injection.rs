@@ -169,13 +169,7 @@ impl<'a> Injection<'a> {
                 self.detail = self.damage(links).await?;
             }
             Action::Kill => self.kill().await?,
-            Action::Bounce => {
-                self.kill().await?;
-                self.restart()?;
-                if self.run.plan.is_static(node.host) {
-                    poll(PATIENCE, async || cluster.is_ready(node.host).await).await;
-                }
-            }
+            Action::Bounce => self.bounce().await?,
             Action::Terminate | Action::Move => {
                 let stops = self.nodes().map(|node| node.stop(Signal::TERM));
                 try_join_all(stops).await.map_err(Stuck::wrap)?;
@@ -224,6 +218,16 @@ impl<'a> Injection<'a> {
                 self.rotation = Some(started.map_err(Stuck::wrap)?);
             }
             Action::Remove { via } => self.remove(*via).await?,
+        }
+        Ok(())
+    }
+
+    async fn bounce(&mut self) -> Result<()> {
+        let (cluster, host) = (self.run.cluster, self.target().host);
+        self.kill().await?;
+        self.restart()?;
+        if self.run.plan.is_static(host) {
+            poll(PATIENCE, async || cluster.is_ready(host).await).await;
         }
         Ok(())
     }

@@ -182,11 +182,12 @@ mod tests {
     }
 
     fn restore(state: ControlState) -> ControlState {
+        let digit = if state.next_node < 1000 { "b" } else { "d" };
         let new = Replacement {
             ca_certificate: vec![1],
             ca_key: v1::Sealed::default(),
             token_mac_key: [2; 32],
-            first_node: v1::RosterEntry { feature_level: FEATURE_LEVEL, ..writer("b") },
+            first_node: v1::RosterEntry { feature_level: FEATURE_LEVEL, ..writer(digit) },
         };
         state.restored(&data(upto(7)), new).unwrap()
     }

@@ -61,7 +61,6 @@ use crate::{
     },
     runtime::{
         clock::{self, Clock},
-        panics::{self, Panics},
         shutdown,
     },
 };
@@ -181,8 +180,7 @@ async fn serve(
     prepare_node(&mut node, config)?;
     let (core, task) =
         handle::with_feed(node, store.handle(), metrics.clone(), Clock::start(), changes);
-    let owns_process = listeners.host == Host::Process;
-    let mut panics = if owns_process { panics::watch() } else { Panics::unwatched() };
+    let mut panics = listeners.host.panics();
     let mut core_task = tokio::spawn(task.run());
     let control = Arc::new(start_raft(config, &home, store.handle()).await?);
     become_member(config, &home, &control, init).await?;
@@ -205,13 +203,8 @@ async fn serve(
         metrics,
         store: store.handle(),
     };
-    upkeep::watch_rotation(
-        &mut tasks,
-        &cluster,
-        listeners.stand_in(probes, core.clone()),
-        config,
-        &stop,
-    );
+    let stand_in = listeners.stand_in(probes, core.clone());
+    upkeep::watch_rotation(&mut tasks, &cluster, stand_in, config, &stop);
     let clients = listeners.spawn(&mut tasks, started, federation, config, &stop);
     probes.enter(running);
     trail.keep(&mut tasks, &stop);

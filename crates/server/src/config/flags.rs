@@ -271,9 +271,7 @@ impl Config {
         set(&mut self.cluster.evict_replicas_after_s, flags.cluster_evict_replicas_after_s);
         self.cluster.leave_on_stop |= flags.cluster_leave_on_stop;
         set(&mut self.cluster.certificate_lifetime_s, flags.cluster_certificate_lifetime_s);
-        if !flags.bootstrap_seeds.is_empty() {
-            self.bootstrap.seeds = flags.bootstrap_seeds;
-        }
+        set(&mut self.bootstrap.seeds, given(flags.bootstrap_seeds));
         set(&mut self.bootstrap.ignore_clusters, given(flags.bootstrap_ignore_clusters));
         set(&mut self.bootstrap.secret_file, flags.bootstrap_secret_file.map(Some));
         set(&mut self.snapshots.every_records, flags.snapshot_every_records);

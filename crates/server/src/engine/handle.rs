@@ -20,13 +20,11 @@ mod profiles;
 mod rest;
 mod task;
 mod tokens;
+mod waits;
 
-use std::{
-    sync::{
-        Arc, OnceLock, RwLock,
-        atomic::{AtomicU64, Ordering},
-    },
-    time::Duration,
+use std::sync::{
+    Arc, OnceLock, RwLock,
+    atomic::{AtomicU64, Ordering},
 };
 
 use crdt::{NodeId, VersionVector};
@@ -34,11 +32,16 @@ use identity::{
     Caller, Command, ConflictEvent, ControlChange, NewAccessKey, Reply, RequestContext,
 };
 use model::{AccountId, Timestamp};
-use node::{Answer, Fence, Input, Node, NodeWait, Refusal, Scope, Stage, WaitOutcome};
+use node::{Answer, Fence, Input, Node, Refusal, Scope};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, broadcast, mpsc, oneshot, watch};
 use wire::v1;
 
-pub use self::{journal::Journal, task::Task};
+use self::waits::{Cancel, WaitSender};
+pub use self::{
+    journal::Journal,
+    task::Task,
+    waits::{Wait, WaitRequest},
+};
 pub use super::{
     error::{NoAnswer, NotReached, Stopping},
     vitals::Stall,
@@ -130,47 +133,6 @@ pub enum Executed {
         /// The answer.
         reply: Reply,
     },
-}
-
-/// What is waited for.
-#[derive(Clone, Debug)]
-pub struct WaitRequest {
-    /// What must be reached.
-    pub token: VersionVector,
-    /// By whom.
-    pub scope: Scope,
-    /// How far.
-    pub stage: Stage,
-    /// For how long.
-    pub timeout: Duration,
-}
-
-struct WaitSender {
-    progress: watch::Sender<Vec<NodeWait>>,
-    outcome: oneshot::Sender<WaitOutcome>,
-}
-
-/// A wait under way; dropping it cancels it.
-pub struct Wait {
-    /// Who is there: the newest news only.
-    pub progress: watch::Receiver<Vec<NodeWait>>,
-    /// How it ended.
-    pub outcome: oneshot::Receiver<WaitOutcome>,
-    _cancel: Cancel,
-}
-
-struct Cancel {
-    ticket: u64,
-    sender: Opaque<mpsc::Sender<Message>>,
-}
-
-impl Drop for Cancel {
-    fn drop(&mut self) {
-        let cancel =
-            Message::Input { input: Input::CancelWait { ticket: self.ticket }, room: None };
-        // If there is no room the wait goes on unheard until its deadline.
-        let _full = self.sender.try_send(cancel);
-    }
 }
 
 /// How far the node is.

@@ -27,7 +27,7 @@ impl Rng {
 
 enum Event {
     Up(u64),
-    Frame(u64, Frame<Arc<[u8]>>),
+    Frame(u64, Box<Frame<Arc<[u8]>>>),
 }
 
 struct Node {
@@ -248,7 +248,7 @@ impl World {
         let peer = id(from);
         let effects = match event {
             Event::Up(session) => self.nodes[to].replication.peer_up(now_ms, peer, session),
-            Event::Frame(session, frame) => match self.decode(frame) {
+            Event::Frame(session, frame) => match self.decode(*frame) {
                 Some(frame) => self.nodes[to].replication.frame(now_ms, peer, session, frame),
                 None => self.nodes[to].replication.refuse(now_ms, peer, session, "garbage"),
             },
@@ -344,7 +344,7 @@ impl World {
         }
         if self.connections.get(&pair(at, to)) == Some(&session) {
             let wire = self.wires.entry((at, to)).or_default();
-            wire.push_back(Event::Frame(session, frame));
+            wire.push_back(Event::Frame(session, frame.into()));
         }
     }
 
@@ -469,11 +469,13 @@ impl World {
         let Some(session) = self.connections.get(&pair(a, b)).copied() else { return };
         let wire = self.wires.entry((a, b)).or_default();
         let copy = wire.iter().find_map(|event| match event {
-            Event::Frame(_, frame @ Frame::Batch(_)) => Some(frame.clone()),
+            Event::Frame(_, frame) if matches!(**frame, Frame::Batch(_)) => {
+                Some(Frame::clone(frame))
+            }
             Event::Frame(..) | Event::Up(_) => None,
         });
         let frame = copy.unwrap_or_else(|| Frame::Batch(vec![(*b"?").into()]));
-        wire.push_back(Event::Frame(session, frame));
+        wire.push_back(Event::Frame(session, frame.into()));
     }
 
     fn downs(&mut self, at: usize) {

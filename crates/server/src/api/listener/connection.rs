@@ -65,7 +65,7 @@ async fn serve_http(
     stream: impl AsyncRead + AsyncWrite + Unpin,
     client: Client,
     shared: &Shared<impl Handler>,
-    mut stop: Stop,
+    stop: Stop,
 ) {
     let limits = &shared.limits;
     let activity = Mutex::new(Activity::New);
@@ -91,13 +91,7 @@ async fn serve_http(
             }
         }
     };
-    let stopped = async {
-        stop.stopped().await;
-        let until = Instant::now() + FIRST_REQUEST_WITHIN;
-        while matches!(*activity(), Activity::New) && Instant::now() < until {
-            sleep(FIRST_REQUEST_WITHIN / 20).await;
-        }
-    };
+    let stopped = stopped(stop, || matches!(*activity(), Activity::New));
     let mut socket = Socket { stream, head_too_large: false };
     let (result, ended_by_itself) = {
         let connection = http1::Builder::new()
@@ -142,6 +136,15 @@ async fn serve_http(
         io::Result::Ok(())
     };
     let _client_is_gone = timeout(LINGER, close).await;
+}
+
+/// Ends at shutdown, but lets a new connection send its first request.
+async fn stopped(mut stop: Stop, is_new: impl Fn() -> bool) {
+    stop.stopped().await;
+    let until = Instant::now() + FIRST_REQUEST_WITHIN;
+    while is_new() && Instant::now() < until {
+        sleep(FIRST_REQUEST_WITHIN / 20).await;
+    }
 }
 
 async fn respond(

@@ -1,7 +1,7 @@
 //! Finds the folders of other clusters in an archive.
 //!
-//! **Invariants.** A writer reads only names. Without such a folder, a look takes one request. A failed
-//! look changes no finding, and delays no upload.
+//! **Invariants.** A writer reads only names. Without such a folder, a look takes one request. A
+//! failed look changes no finding, and delays no upload.
 
 use std::{collections::BTreeMap, convert::Infallible, time::Duration};
 

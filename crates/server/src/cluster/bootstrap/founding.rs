@@ -1,8 +1,8 @@
 //! Keeps an empty node from founding a cluster in the archive of another.
 //!
 //! **Invariants.** Any folder stops the seeds, because a cluster that has lost every disk needs a
-//! restore. `init` is an order to found, so only a cluster that may still run stops it. The operator
-//! names each cluster to ignore, so the setting cannot excuse a later one.
+//! restore. `init` is an order to found, so only a cluster that may still run stops it. The
+//! operator names each cluster to ignore, so the setting cannot excuse a later one.
 
 use std::{collections::BTreeSet, time::Duration};
 

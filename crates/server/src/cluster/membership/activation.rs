@@ -2,8 +2,8 @@
 //!
 //! **Invariants.** Only the leader proposes; if it falls, the next one begins anew.
 //!
-//! **Must not know:** when a node has caught up ([`Duties::activations`]), how Raft's own configuration
-//! follows the roster.
+//! **Must not know:** when a node has caught up ([`Duties::activations`]), how Raft's own
+//! configuration follows the roster.
 
 use std::{
     path::{Path, PathBuf},

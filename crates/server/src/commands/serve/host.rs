@@ -2,6 +2,8 @@
 
 use model::AccountId;
 
+use crate::runtime::panics::{self, Panics};
+
 /// Decides which parts of the process a node may use.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Host {
@@ -15,4 +17,11 @@ pub(super) enum Host {
         /// True if the node serves `listen.ops`.
         has_ops: bool,
     },
+}
+
+impl Host {
+    /// Watches for panics, unless the hook belongs to an application.
+    pub(super) fn panics(self) -> Panics {
+        if self == Self::Process { panics::watch() } else { Panics::unwatched() }
+    }
 }

@@ -1,9 +1,10 @@
 //! The task and its handle, on a store in a temporary directory or on a journal that the test
 //! holds up.
 
-use std::sync::Mutex;
+use std::{sync::Mutex, time::Duration};
 
 use futures_util::FutureExt as _;
+use node::{Stage, WaitOutcome};
 use store::{Committed, Done, LogRecord, Store, StoreIdentity};
 use tokio::task::JoinHandle;
 
