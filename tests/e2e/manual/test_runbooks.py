@@ -147,7 +147,9 @@ def test_a_deletion_that_the_writer_lost_is_recovered_from_a_replica(book, serve
 
 @follows("operations: Remove a node")
 def test_a_replica_that_is_down_is_removed(book, writer):
-    join(writer, "replica").kill()
+    replica = join(writer, "replica")
+    replica.kill()
+    assert replica.grpc in book.run("writ status")
     assert "may still serve" in book.run("node remove", {"ID": 2})
     assert "may still serve" not in book.run("--stopped", {"ID": 2})
 
@@ -366,6 +368,7 @@ def test_the_commands_for_each_alert_work(book, writer):
     for command in dict.fromkeys(book.commands):
         if "node remove" in command:
             book.run(command, {"ID": 3})
+    book.run("node drain", {"DIRECTORY": f"{writer.data_dir} --endpoint {writer.grpc}"})
     assert "no bucket is set" in book.run("compliance report", status=1)
     for command in sorted(set(book.commands) - book.taken):
         book.run(command, {"FILE": "writ.backup"})

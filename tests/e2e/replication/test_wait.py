@@ -55,6 +55,14 @@ def test_a_wait_without_a_token_names_the_node_that_is_down(cluster, token_nobod
     assert f"node {cluster.node(DEAD).id}: " in done.stdout
 
 
+def test_a_wait_without_a_token_runs_at_all_nodes_at_once(cluster, token_nobody_else_has):
+    # One after the other, each node would need a whole lease to fence the same replica.
+    with cluster.begin_writ("wait", "--timeout", "60s") as waiting:
+        lines = [waiting.stdout.readline() for _ in range(2)]
+        waiting.kill()
+    assert all(f"nodes; node {cluster.node(DEAD).id}: " in line for line in lines), lines
+
+
 def test_a_wait_for_the_others_or_a_quorum_is_not_held_up(cluster, token_nobody_else_has):
     others = ",".join(str(cluster.node(number).id) for number in cluster.numbers() if number != DEAD)
     # All are in one region: one of them is enough for `regions`.
