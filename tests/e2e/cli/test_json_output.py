@@ -246,6 +246,7 @@ def test_backups_and_the_removal_of_a_node(writ, cluster, tmp_path):
     assert writ("backup restore", file, "--data-dir", tmp_path / "a", *key)["backup"] == backup
     at = "--data-dir", cluster.node(REPLICA).data_dir, "--endpoint", cluster.grpc(REPLICA)
     assert writ("node serve-stale", "--end", *at)["node"] == REPLICA
+    assert writ("node drain", "--resume", *at)["node"] == REPLICA
     assert writ("dev kill", REPLICA, "--data-dir", cluster.directory)["status"] == "killed"
     assert not writ("node remove", REPLICA, "--stopped")["may_still_serve"]
     assert writ("node confirm-old-stopped")["stopped"] == []
