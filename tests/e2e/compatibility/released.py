@@ -79,6 +79,8 @@ def restored(release: str, source: str, original: Cluster, directory: Path) -> I
             arguments = ["--archive", directory / "archive", "--keep-sessions"]
         else:
             arguments = [DIRECTORY / release / "writ.backup"]
+        # Without this word, a revocation would name the old nodes and exit with 3.
+        arguments.append("--old-nodes-stopped")
         succeeds(cluster.writ("backup", "restore", *arguments, *cluster.target))
         cluster.start()
         yield cluster
