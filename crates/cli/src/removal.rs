@@ -1,5 +1,7 @@
 //! `writ node remove`, and its list of the writes that the removal would lose.
 
+use std::io::IsTerminal as _;
+
 use model::Timestamp;
 use rpc::json::to_value;
 use rpc::v1::{cluster_client::ClusterClient, membership_client::MembershipClient};
@@ -23,7 +25,10 @@ pub(crate) async fn run(
     output: &mut Output<'_>,
 ) -> Result<Exit, Error> {
     let v1::RemoveNodeRequest { node, stopped, .. } = message;
-    if let Some(address) = address_of(node, caller.clone()).await {
+    // A script may take any text on standard error for a warning.
+    if std::io::stderr().is_terminal()
+        && let Some(address) = address_of(node, caller.clone()).await
+    {
         output.progress(&format!("node {node} has the address {}\n", plain(&address)))?;
     }
     if let Some(id) = resubmit {

@@ -6,6 +6,7 @@ import os
 import secrets
 import shutil
 import stat
+import subprocess
 import tarfile
 import tomllib
 from concurrent.futures import ThreadPoolExecutor
@@ -15,7 +16,7 @@ from types import SimpleNamespace
 import pytest
 import requests
 from support.check_clients import make_api_key, make_user
-from support.cluster import START_SECONDS, eventually, metric_at
+from support.cluster import START_SECONDS, binary, eventually, metric_at
 from support.seeds import join
 from support.servers import ACCOUNT, Servers
 from support.stand_ins import firewall, hanging
@@ -207,6 +208,11 @@ def test_the_doctor_names_another_cluster_at_a_members_address(site):
     assert "answers for another cluster" in detail and "down" not in detail
 
 
-def test_a_removal_prints_the_address(site):
-    done = site.servers.writ("node", "remove", "3", "--stopped")
-    assert done.stdout == "node 3 is removed\n" and site.replica.grpc in done.stderr
+def test_a_removal_prints_the_address_at_a_terminal(site):
+    screen, terminal = os.openpty()
+    with open(screen, "rb", buffering=0) as shown, open(terminal, "wb") as stderr:
+        command, env = [binary(), "node", "remove", "3", "--stopped"], os.environ | site.servers.env
+        assert subprocess.check_output(command, env=env, stderr=stderr) == b"node 3 is removed\n"
+        stderr.write(b"end\n")
+        stderr.flush()
+        assert site.replica.grpc.encode() in shown.readline()
