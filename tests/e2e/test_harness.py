@@ -96,6 +96,7 @@ def test_only_known_files_spawn_processes_without_the_log_check():
         "test_jepsen.py",
         "test_login.py",
         "test_partition.py",
+        "test_stalls.py",  # Its node's log must be a pipe that nothing reads.
         "test_watch.py",
     ]
 

@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import signal
 import subprocess
 import tarfile
@@ -43,8 +44,9 @@ def test_a_leader_with_a_hung_disk_leaves_rotation(first_disk, tmp_path):
         for other in others:
             other.writ("node", "drain", "--resume", "--data-dir", other.data_dir)
 
+        iam = sick.iam()
         with ThreadPoolExecutor() as pool, first_disk.frozen():
-            cut_off = pool.submit(sick.iam().create_user, UserName="late")
+            cut_off = pool.submit(iam.create_user, UserName="late")
             others[0].iam().delete_user_policy(UserName="eve", PolicyName="own")
             with pytest.raises(ClientError, match=r"is stalled: its disk.*may still take effect"):
                 cut_off.result(START_SECONDS)
@@ -59,7 +61,8 @@ def test_a_leader_with_a_hung_disk_leaves_rotation(first_disk, tmp_path):
             )
             doctor = servers.writ("doctor")
             assert doctor.returncode == 1 and "its disk" in doctor.stdout, doctor.stdout
-            assert f"node {number} lags, and does not serve" in others[0].writ("status")
+            warning = f"node {number} lags, and does not serve"
+            eventually(lambda: warning in others[0].writ("status"), START_SECONDS, warning)
             bundle = tmp_path / "bundle.tgz"
             doctor = servers.writ("doctor", "--as-node", others[0].data_dir, "--bundle", bundle)
             assert doctor.returncode == 1 and "is stalled: its disk" in doctor.stdout, doctor.stdout
@@ -67,8 +70,8 @@ def test_a_leader_with_a_hung_disk_leaves_rotation(first_disk, tmp_path):
                 assert (
                     b"is stalled" in files.extractfile(f"writ-bundle/node-{number}/log.txt").read()
                 )
-            age = metric_at(sick.ops, "writ_staleness_seconds")
-            eventually(lambda: metric_at(sick.ops, "writ_staleness_seconds") > age, START_SECONDS)
+            age = age_at(sick)
+            eventually(lambda: age_at(sick) > age, START_SECONDS, "a growing age")
             assert all(answers_200(f"http://{it.ops}/readyz") for it in [*others, site.replica])
         eventually(lambda: site.check(sick).get("allowed") is False, START_SECONDS, "a denial")
         sick.ready().logs("makes progress again")
@@ -77,11 +80,11 @@ def test_a_leader_with_a_hung_disk_leaves_rotation(first_disk, tmp_path):
 @pytest.mark.expects_alarm("this node is stalled")
 def test_an_idle_node_finds_its_hung_disk_but_a_pause_is_no_stall(first_disk, tmp_path):
     with Servers(tmp_path) as servers:
-        node = servers.writer("--init", "--health-stall-ms=2000").start().ready()
+        node = servers.writer("--init", STALL).start().ready()
         node.process.send_signal(signal.SIGSTOP)
         with first_disk.frozen():
             # The pause and the freeze outlast the limit, but the process sees only their end.
-            time.sleep(3)
+            time.sleep(5)
             node.process.send_signal(signal.SIGCONT)
             assert answers_200(f"http://{node.ops}/readyz")
             eventually(lambda: not answers_200(f"http://{node.ops}/readyz"), START_SECONDS)
@@ -139,3 +142,8 @@ def test_a_node_behind_a_wrong_mtu_reports_its_true_age_and_the_cause(deployment
     assert doctor.returncode == 1 and "check the MTU" in doctor.stdout, doctor.stdout
     deployment.network.heal()
     eventually(lambda: int(check()["staleness_ms"]) < 5000, 60, "a fresh state")
+
+
+def age_at(node):
+    metrics = requests.get(f"http://{node.ops}/metrics", timeout=10).text
+    return float(re.search(r"^writ_staleness_seconds (.+)$", metrics, re.MULTILINE)[1])
