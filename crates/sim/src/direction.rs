@@ -3,7 +3,7 @@
 //! Raft has its own connections and retries, so its messages can arrive when a stream's do not, or
 //! very late. These steps choose such an order.
 //!
-//! **Must not know:** what must hold.
+//! **Must not know:** the invariants.
 
 use node::{Scope, Stage};
 use serde::{Deserialize, Serialize};

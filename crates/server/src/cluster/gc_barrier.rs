@@ -1,6 +1,6 @@
 //! Proposes garbage-collection barriers to Raft.
 //!
-//! **Must not know:** when a barrier is due ([`Duties::barrier`]), or what the nodes collect.
+//! **Must not know:** when a barrier is due ([`Duties::barrier`]), the data that nodes collect.
 
 use std::{sync::Arc, time::Duration};
 

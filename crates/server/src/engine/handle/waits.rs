@@ -9,16 +9,16 @@ use tokio::sync::{mpsc, oneshot, watch};
 use super::Message;
 use crate::runtime::opaque::Opaque;
 
-/// What is waited for.
+/// The target of a wait.
 #[derive(Clone, Debug)]
 pub struct WaitRequest {
-    /// What must be reached.
+    /// The writes to wait for.
     pub token: VersionVector,
-    /// By whom.
+    /// The nodes that must have them.
     pub scope: Scope,
-    /// How far.
+    /// The stage that they must reach.
     pub stage: Stage,
-    /// For how long.
+    /// The time limit.
     pub timeout: Duration,
 }
 
@@ -29,9 +29,9 @@ pub(super) struct WaitSender {
 
 /// A wait under way; dropping it cancels it.
 pub struct Wait {
-    /// Who is there: the newest news only.
+    /// The nodes' newest progress.
     pub progress: watch::Receiver<Vec<NodeWait>>,
-    /// How it ended.
+    /// The result.
     pub outcome: oneshot::Receiver<WaitOutcome>,
     pub(super) _cancel: Cancel,
 }
