@@ -4,7 +4,8 @@
 //! subscriptions at the others, so that its transactions come by relay. One that this node holds up
 //! is not: it sends no more than a window of what is not on this node's disk. Nor is one whose next
 //! transaction is here and waits for its causes: else one late origin would make all suspect, and
-//! every link would carry everything.
+//! every link would carry everything. Nor is one that is sending a backlog: on a slow link, copies
+//! from the other writers would take most of the bandwidth.
 //!
 //! **Invariants.** Asking again backs off, so that a slow link is not made slower.
 //!
@@ -20,6 +21,8 @@ use crate::{NodeId, Replication, join};
 const GAP_MS: u64 = 100;
 /// How long an origin stays suspect.
 const SUSPECT_MS: u64 = 2_000;
+/// A node that is this far behind an origin has a backlog, and waits this long for its next batch.
+const BACKLOG_MS: u64 = 3_000;
 /// After how long without an advance everything is asked for again, at first and at most.
 const AGAIN_MS: u64 = 1_000;
 const AGAIN_MS_MAX: u64 = 30_000;
@@ -73,13 +76,23 @@ impl<P> Replication<P> {
         self.gaps.checked_ms = now_ms;
         let reach = self.within_reach();
         let (applied, durable) = (self.log.applied(), self.log.durable());
+        let is_recent = |at_ms: u64| now_ms.saturating_sub(at_ms) < BACKLOG_MS;
+        let sends_backlog = |node: &NodeId| {
+            self.is_open(*node)
+                && self.level_ms(*node).is_some_and(|at_ms| !is_recent(at_ms))
+                && self.links.get(node).and_then(|link| link.data_ms).is_some_and(is_recent)
+                && self.streams.get(node).is_some_and(|stream| !stream.dropped)
+        };
         let lacks = |node: &NodeId| {
             let have = applied.get(node);
-            have < reach.get(node) && have == durable.get(node)
+            have < reach.get(node) && have == durable.get(node) && !sends_backlog(node)
         };
-        self.gaps.gaps.retain(|node, gap| applied.get(node) == gap.applied && lacks(node));
+        let lacking: Vec<NodeId> = reach.dots.keys().copied().filter(lacks).collect();
+        self.gaps
+            .gaps
+            .retain(|node, gap| applied.get(node) == gap.applied && lacking.contains(node));
         let mut again = false;
-        for origin in reach.dots.keys().copied().filter(lacks) {
+        for origin in lacking {
             let gap = self.gaps.gaps.entry(origin).or_insert(Gap {
                 applied: applied.get(&origin),
                 since_ms: now_ms,

@@ -66,8 +66,8 @@ mod tests {
             site.write(writes, 2_000);
             site.run(10_000);
             (site.link, site.closed) = (Link::Narrow(kbit), 0);
-            // Both writers may send each transaction.
-            let fitting_ms = 3 * 8 * 2_000 * writes as u64 / kbit as u64;
+            // The other writer must not send a second copy of each transaction.
+            let fitting_ms = 2 * 8 * 2_000 * writes as u64 / kbit as u64;
             site.run(12_000);
             if kbit < 1_000 {
                 assert_eq!(site.obstacle(), Some(Obstacle::SlowLink), "{kbit} kbit/s");
