@@ -43,7 +43,7 @@ pub(crate) const SCENARIOS: &[Scenario] = &[
     ),
     Scenario::new(
         "narrow-link",
-        "A writer or a replica with a backlog receives 64 to 256 kbit/s",
+        "A writer or a replica with a backlog receives 64 kbit/s, and then 512 to 1,024",
         &[&[NarrowWriter], &[NarrowReplica]],
     ),
     Scenario::new(

@@ -12,8 +12,11 @@ use crate::{
 };
 
 const PACKET_BYTES_MAX: u16 = 1400;
-const KBIT_PER_S_MIN: u64 = 64;
-const KBIT_PER_S_MAX: u64 = 256;
+/// The rate at which a narrow link begins. Under load, heartbeats and calls between nodes fill it.
+pub(super) const CHOKED_KBIT_PER_S: u64 = 64;
+/// The rates to which it then widens. The manual promises progress under load from the first.
+const KBIT_PER_S_MIN: u64 = 512;
+const KBIT_PER_S_MAX: u64 = 1024;
 
 pub(super) enum Action {
     Network(Links),

@@ -11,7 +11,7 @@ use tokio::{
 };
 
 use super::{
-    action::Action,
+    action::{Action, CHOKED_KBIT_PER_S},
     backlog::{Backlog, POLICY_BYTES},
     disaster, operator, partition,
     rotation::Rotation,
@@ -99,14 +99,19 @@ impl<'a> Injection<'a> {
     }
 
     /// Returns when a fault that leaves its target running has lasted long enough to show.
-    pub(super) async fn outlast(&self) {
-        if let (Action::Narrow { kbit_per_s, .. }, Some(backlog)) = (&self.action, &self.backlog) {
-            tokio::join!(sleep(CLOG), backlog.await_at(self.run, self.targets[0], *kbit_per_s));
+    pub(super) async fn outlast(&self) -> Result<()> {
+        if let (Action::Narrow { links, kbit_per_s, .. }, Some(backlog)) =
+            (&self.action, &self.backlog)
+        {
+            sleep(CLOG).await;
+            self.damage(links).await?;
+            backlog.await_at(self.run, self.targets[0], *kbit_per_s).await;
         } else if self.fault.clogs_link() {
             sleep(CLOG).await;
         } else if self.fault.freezes_disk() && !self.has_ended {
             sleep(FREEZE).await;
         }
+        Ok(())
     }
 
     /// Ends a short freeze on time, without a wait for evidence.
@@ -166,7 +171,7 @@ impl<'a> Injection<'a> {
             }
             Action::Narrow { links, via, kbit_per_s } => {
                 self.backlog = Some(self.pile_up(links, *via, kbit_per_s * BACKLOG_MS / 8).await?);
-                self.detail = self.damage(links).await?;
+                self.detail = self.damage(&all(links, Damage::KbitPerS(CHOKED_KBIT_PER_S))).await?;
             }
             Action::Kill => self.kill().await?,
             Action::Bounce => self.bounce().await?,
@@ -369,7 +374,7 @@ impl<'a> Injection<'a> {
 
     /// Resets the links first, so that the writer later sends the backlog in its largest batches.
     async fn pile_up(&self, links: &Links, writer: Host, bytes: u64) -> Result<Backlog> {
-        self.damage(&links.keys().map(|link| (*link, Damage::Reset)).collect()).await?;
+        self.damage(&all(links, Damage::Reset)).await?;
         Backlog::write(self.run, writer, bytes).await.map_err(Stuck::wrap)
     }
 
@@ -415,4 +420,9 @@ impl<'a> Injection<'a> {
     fn target(&self) -> &'a Node {
         self.run.cluster.node(self.targets[0])
     }
+}
+
+/// Gives each of these links the same damage.
+fn all(links: &Links, damage: Damage) -> Links {
+    links.keys().map(|link| (*link, damage)).collect()
 }

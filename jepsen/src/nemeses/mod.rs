@@ -125,7 +125,7 @@ impl<'a> Nemesis<'a> {
             active.push(injection);
             let leavers = if active.len() == 1 { &mut leavers[..] } else { &mut [] };
             let latest = active[active.len() - 1].outlast();
-            tokio::join!(self.hold(&active, leavers, grants), latest);
+            tokio::join!(self.hold(&active, leavers, grants), latest).1?;
             if fault.outlasts_limit() {
                 self.revoke_past(&active[0], *fault).await.map_err(Stuck::wrap)?;
                 self.outlast_limit(injected).await;
