@@ -126,14 +126,9 @@ def test_a_node_behind_a_wrong_mtu_reports_its_true_age_and_the_cause(deployment
     deployment.iam(1, lambda iam: iam.create_policy(PolicyName="large", PolicyDocument=large))
     deployment.iam(1, lambda iam: iam.delete_user_policy(UserName="eve", PolicyName="own"))
     revoked = time.monotonic()
-    flags = [f"--{name}={value}" for name, value in CHECK.items()]
-
-    def check():
-        done = deployment.writ(3, "check", *flags, "-o=json", "--endpoint", deployment.grpc(3))
-        return json.loads(done.stdout)
 
     def names_the_cause():
-        age_ms, reply = (time.monotonic() - revoked) * 1000, check()
+        age_ms, reply = (time.monotonic() - revoked) * 1000, check_at(deployment, 3)
         assert int(reply["staleness_ms"]) >= age_ms, reply
         return age_ms > 12_000 and "drops large packets" in deployment.output(3)
 
@@ -141,7 +136,40 @@ def test_a_node_behind_a_wrong_mtu_reports_its_true_age_and_the_cause(deployment
     doctor = deployment.writ(3, "doctor")
     assert doctor.returncode == 1 and "check the MTU" in doctor.stdout, doctor.stdout
     deployment.network.heal()
-    eventually(lambda: int(check()["staleness_ms"]) < 5000, 60, "a fresh state")
+    eventually(lambda: int(check_at(deployment, 3)["staleness_ms"]) < 5000, 60, "a fresh state")
+
+
+@pytest.mark.soak("WRIT_SCENARIOS")
+@pytest.mark.parametrize(("kbit_per_s", "policies"), [(64, 135), (256, 500)])
+def test_a_node_behind_a_narrow_link_catches_up(deployment, kbit_per_s, policies):
+    deployment.iam(1, lambda iam: make_user(iam, "eve", {"Action": "s3:*"}))
+    deployment.wait()
+    deployment.network.cut_off(3)
+
+    def write(iam):
+        for number in range(policies):
+            document = policy({"Action": f"s3:Get{os.urandom(950).hex()}"})
+            iam.create_policy(PolicyName=f"large-{number}", PolicyDocument=document)
+        iam.delete_user_policy(UserName="eve", PolicyName="own")
+
+    deployment.iam(1, write)
+    revoked = time.monotonic()
+    deployment.network.narrow(3, kbit_per_s)
+    deployment.network.heal()
+
+    def denies():
+        age_ms, reply = (time.monotonic() - revoked) * 1000, check_at(deployment, 3)
+        is_allowed = reply["verdict"] == "VERDICT_ALLOW"
+        assert not is_allowed or int(reply["staleness_ms"]) >= age_ms, reply
+        return not is_allowed
+
+    eventually(denies, 600, "the revocation's arrival")
+
+
+def check_at(deployment, host):
+    flags = [f"--{name}={value}" for name, value in CHECK.items()]
+    done = deployment.writ(host, "check", *flags, "-o=json", "--endpoint", deployment.grpc(host))
+    return json.loads(done.stdout)
 
 
 def age_at(node):

@@ -137,6 +137,11 @@ class Network:
         """Drops packets over 1,400 bytes towards a host, as a tunnel with a wrong MTU does."""
         self._nft(f'add rule bridge cuts between oifname "v{number}" meta length > 1400 drop')
 
+    def narrow(self, number: int, kbit_per_s: int) -> None:
+        """Limits the traffic towards a host for good. It queues for 400 ms at most."""
+        bucket = f"tbf rate {kbit_per_s}kbit burst 4kb latency 400ms"
+        run(*inside(self.switch), "tc", "qdisc", "add", "dev", f"v{number}", "root", *bucket.split())
+
     def heal(self):
         """Removes all cuts."""
         self._nft("flush chain bridge cuts between")
