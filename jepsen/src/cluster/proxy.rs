@@ -51,7 +51,9 @@ impl Proxy {
         to: Host,
     ) -> io::Result<()> {
         let from = self.source(client.peer_addr()?, client.local_addr()?);
-        let from = from.ok_or(io::ErrorKind::NotFound)?;
+        // Only nodes have links. `writ status` also tries the advertised addresses.
+        let is_harness = client.peer_addr()?.ip() == subnet.harness();
+        let from = from.filter(|_| !is_harness).ok_or(io::ErrorKind::NotFound)?;
         // The target's firewall recognizes the source by this address.
         let socket = TcpSocket::new_v4()?;
         socket.bind(SocketAddr::new(subnet.proxy(from).ip(), 0))?;
