@@ -4,6 +4,8 @@
 //! reached enough writers, and *must refuse* only if it certainly did not. Between the two, either
 //! answer is right.
 
+use std::collections::BTreeSet;
+
 use super::Excuse;
 use crate::{
     history::{Fault, History, Host, MS, Window},
@@ -57,11 +59,16 @@ pub(crate) fn can_keep_serving(history: &History, writer: Host, time: u64) -> bo
         && (history.plan.limit_ms(writer).is_none() || may_renew(history, writer, time, time))
 }
 
-/// Whether half of the writers may have confirmed a node's state within `age_ms` before a call.
+/// Whether half of the writers may have confirmed a node's state within `age_ms` before a call. A
+/// writer passes on the writes and the ages of the writers that it reaches.
 pub(super) fn may_prove(history: &History, host: Host, age_ms: u64, start: u64, end: u64) -> bool {
     let (writers, since) = (history.plan.writers, earlier(start, age_ms));
-    let reached = (1..=writers).filter(|writer| may_reach(history, host, *writer, since, end));
-    reached.count() * 2 >= usize::from(writers)
+    let (mut reached, mut unvisited) = (BTreeSet::new(), vec![host]);
+    while let Some(via) = unvisited.pop() {
+        let linked = (1..=writers).filter(|writer| may_reach(history, via, *writer, since, end));
+        unvisited.extend(linked.filter(|writer| reached.insert(*writer)));
+    }
+    reached.len() * 2 >= usize::from(writers)
 }
 
 /// Whether a node's process certainly did not run during the span.
