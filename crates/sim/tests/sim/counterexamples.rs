@@ -132,7 +132,7 @@ fn proof_before_loosening() {
 fn late_step_is_refused() {
     let again = leased_replica().restart(1, 0).settle().restart(1, LEASE_MS).settle();
     let fenced = again.connect(&[]).revoke().raft(&[1], Mute);
-    fenced.direct(RepeatLease(1, 2)).restart(1, 0).pause(RAFT_MS).check();
+    fenced.direct(RepeatLease(1, 3)).restart(1, 0).pause(RAFT_MS).check();
 }
 
 /// The replica has a proof from two removed writers. It learns of their removal together with its
@@ -150,11 +150,11 @@ fn stable_needs_every_member() {
     Script::new(2, 0).settle().connect(&[]).lag(&[1]).write(0).pause(RAFT_MS).write(1).check();
 }
 
+/// Host 1 reports its own write only once it is durable, so no cut covers that write.
 #[test]
 fn stable_needs_disk() {
-    let slow = Script::new(2, 0).settle().lag(&[1]).step(Step::SlowDisk { at: 1, for_ms: 5_000 });
-    let lost = slow.write(0).pause(RAFT_MS).connect(&[]);
-    lost.step(Step::Crash { at: 1, keep: 0, down_ms: 1 }).pause(100).write(1).check();
+    let slow = Script::new(2, 0).settle().step(Step::SlowDisk { at: 1, for_ms: 5_000 });
+    slow.write(1).write(0).settle().check();
 }
 
 /// Only host 1 has the removed writer's last write, and only in memory.
@@ -188,14 +188,20 @@ fn writer_needs_stable() {
     joined.direct(Activate(1)).pause(RAFT_MS).write(1).check();
 }
 
+/// Host 1 gets the barrier from Raft, but not the write of host 2 that its cut covers.
 #[test]
 fn collection_needs_cut() {
-    cut_with_an_unsent_write().settle().check();
+    let unsent = stable_without_a_barrier().connect(&[&[0, 2]]).write(2);
+    unsent.raft(&[0, 1, 2], Direct).settle().check();
 }
 
+/// The cut covers a write of host 2 that only host 1 has received, and only in memory.
 #[test]
 fn lost_cut_is_replaced() {
-    cut_with_an_unsent_write().step(Step::Destroy { at: 2 }).check();
+    let chain = stable_without_a_barrier().connect(&[&[0, 1], &[1, 2]]);
+    let held = chain.step(Step::SlowDisk { at: 1, for_ms: 8_000 }).write(2).pause(500);
+    let agreed = held.raft(&[0, 1], Direct).pause(RAFT_MS).step(Step::Destroy { at: 2 });
+    agreed.step(Step::Crash { at: 1, keep: 0, down_ms: 1 }).settle().check();
 }
 
 /// Host 3 becomes an active writer while it reaches only the fenced replica, host 2.
@@ -226,9 +232,7 @@ fn unaware_writer() -> Script {
     cut.step(Step::Cut { from: 1, to: 2 })
 }
 
-/// The newest barrier's cut covers a write that waits for the disk of host 2.
-fn cut_with_an_unsent_write() -> Script {
-    let stable = Script::new(3, 0).settle().lag(&[0, 1, 2]).write(0);
-    let unsent = stable.step(Step::SlowDisk { at: 2, for_ms: 8_000 }).write(2).pause(RAFT_MS);
-    unsent.raft(&[0, 1], Direct).pause(RAFT_MS)
+/// All hosts have a write, but none leads, so no barrier covers it yet.
+fn stable_without_a_barrier() -> Script {
+    Script::new(3, 0).settle().lag(&[0, 1, 2]).write(0).pause(500)
 }
