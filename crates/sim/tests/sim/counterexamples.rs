@@ -201,7 +201,8 @@ fn lost_cut_is_replaced() {
     let chain = stable_without_a_barrier().connect(&[&[0, 1], &[1, 2]]);
     let held = chain.step(Step::SlowDisk { at: 1, for_ms: 8_000 }).write(2).pause(500);
     let agreed = held.raft(&[0, 1], Direct).pause(RAFT_MS).step(Step::Destroy { at: 2 });
-    agreed.step(Step::Crash { at: 1, keep: 0, down_ms: 1 }).settle().check();
+    // `keep` is a seed. With this one, the write under way does not reach the disk.
+    agreed.step(Step::Crash { at: 1, keep: 1, down_ms: 1 }).settle().check();
 }
 
 /// Host 3 becomes an active writer while it reaches only the fenced replica, host 2.
