@@ -1,11 +1,16 @@
-//! Durations as people type them.
-//!
-//! **Must not know:** what they are for.
+//! Times and durations in arguments. `model::time` has their forms.
 
-use std::time::Duration;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 pub(crate) use cli_common::duration::parse;
+use model::Timestamp;
 pub(crate) use model::lifetime::parse_secs;
+
+/// Parses a time. A duration counts back from this machine's clock.
+pub(crate) fn parse_time(text: &str) -> Result<Timestamp, String> {
+    let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+    model::time::parse(text, Timestamp::from_ms(now.as_millis().try_into().unwrap_or(u64::MAX)))
+}
 
 /// As milliseconds in a message's field.
 pub(crate) fn to_ms(duration: Duration) -> u32 {
@@ -33,11 +38,11 @@ mod tests {
 
     #[test]
     fn units_are_read_and_everything_else_refused() {
-        for (text, ms) in [("1ms", 1), ("10s", 10_000), ("5m", 300_000), ("1h", 3_600_000)] {
+        for (text, ms) in [("1ms", 1), ("10s", 10_000), ("1m5s", 65_000), ("1d", 86_400_000)] {
             assert_eq!(parse(text), Ok(Duration::from_millis(ms)));
         }
         assert!(parse("4294967295ms").is_ok());
-        for text in ["", "10", "s", "0s", "-1s", "1.5s", "10 s", "1d", "4294967296ms"] {
+        for text in ["", "10", "s", "0s", "-1s", "1.5s", "10 s", "4294967296ms"] {
             assert!(parse(text).is_err(), "{text}");
         }
     }

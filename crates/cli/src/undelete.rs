@@ -1,7 +1,5 @@
 //! `writ undelete`: lists deleted entities, previews their return, and applies the preview.
 
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
-
 use clap::{Args, Subcommand};
 use model::Timestamp;
 use rpc::{
@@ -65,7 +63,7 @@ struct Selection {
     /// Only the deletions of this author: a name or ARN, root, user/NAME or role/NAME.
     #[arg(long)]
     author: Option<String>,
-    /// Only the deletions since this time, such as 2h or 2026-03-01T09:00:00Z.
+    /// Only the deletions since this time, such as 2h, 2026-03-01 or 2026-03-01T11:00:00+02:00.
     #[arg(long, value_name = "TIME", value_parser = parse_since)]
     since: Option<u64>,
     /// The output format.
@@ -228,12 +226,6 @@ fn short(arn: &str) -> &str {
 }
 
 /// Returns milliseconds since 1970. A filter reads 0 as no time.
-fn parse_since(text: &str) -> Result<u64, &'static str> {
-    let ago = || {
-        let age = Duration::from_secs(duration::parse_secs(text).ok()?);
-        let now = SystemTime::now().duration_since(UNIX_EPOCH).ok()?;
-        now.saturating_sub(age).as_millis().try_into().ok()
-    };
-    let ms = Timestamp::parse_iso8601(text).map(Timestamp::ms).or_else(ago);
-    ms.map(|ms| ms.max(1)).ok_or("expected a duration such as 2h, or 2026-03-01T09:00:00Z")
+fn parse_since(text: &str) -> Result<u64, String> {
+    duration::parse_time(text).map(|time| time.ms().max(1))
 }

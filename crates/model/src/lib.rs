@@ -18,6 +18,7 @@ pub mod limits;
 mod name;
 pub mod pem;
 mod secret;
+pub mod time;
 mod timestamp;
 mod unique_id;
 

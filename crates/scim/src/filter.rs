@@ -156,14 +156,5 @@ fn comparable(attribute: &Attribute, value: &Value) -> String {
 
 /// Parses an RFC 3339 time, and drops the fraction of a second.
 fn time(text: &str) -> Option<Timestamp> {
-    let (local, rest) = text.split_at_checked("2000-01-01T00:00:00".len())?;
-    let local = Timestamp::parse_iso8601(&format!("{local}Z"))?.secs();
-    let offset = |text| Timestamp::parse_iso8601(&format!("1970-01-01T{text}:00Z"));
-    let zone = rest.trim_start_matches(|c: char| c == '.' || c.is_ascii_digit());
-    Some(Timestamp::from_secs(match zone.split_at_checked(1)? {
-        ("Z", "") => local,
-        ("+", east) => local.saturating_sub(offset(east)?.secs()),
-        ("-", west) => local + offset(west)?.secs(),
-        _ => return None,
-    }))
+    model::time::parse_instant(text).ok().map(|time| Timestamp::from_secs(time.secs()))
 }

@@ -64,12 +64,14 @@ pub(crate) fn history(request: &Request<'_>, word: &str, name: &str) -> Result<V
     events(request, in_period(&request.fields, request.now, attribute)?)
 }
 
-/// Both dates are whole days in UTC.
+/// A date is a whole day in UTC. A link may also have any other form of a time.
 fn in_period(fields: &Fields, now: Timestamp, attribute: Option<(&str, String)>) -> Result<Value> {
     let date = |name, time| {
-        let at = Timestamp::parse_iso8601(&format!("{}T{time}Z", fields.get(name).trim()));
-        let invalid = || Failure::in_field(name, "Enter a date from 1970 on, as YYYY-MM-DD.");
-        fields.has(name).then(|| at.map(Timestamp::secs).ok_or_else(invalid)).transpose()
+        let given = fields.get(name).trim();
+        let at = model::time::parse_instant(&format!("{given}T{time}Z"))
+            .or_else(|_| model::time::parse(given, now));
+        let invalid = |_| Failure::in_field(name, "Enter a date from 1970 on, as YYYY-MM-DD.");
+        fields.has(name).then(|| at.map(Timestamp::secs).map_err(invalid)).transpose()
     };
     let (from, to) = (date("from", "00:00:00")?, date("to", "23:59:59")?);
     if to.is_some() && from > to {

@@ -67,8 +67,7 @@ fn states(request: &Request<'_>, users: &[Value]) -> Result<Value> {
 /// Returns each finding with the names of its users, and its remedy.
 fn findings(users: &[Value], now: Timestamp) -> Value {
     let is_old = |time: &Value| {
-        Timestamp::parse_iso8601(&text(time).replace("+00:00", "Z"))
-            .map(|at| now.since_ms(at) > OLD_AFTER_MS)
+        model::time::parse_instant(text(time)).ok().map(|at| now.since_ms(at) > OLD_AFTER_MS)
     };
     let has_unused_key = |user: &Value| {
         (1..=2).any(|key| {

@@ -19,7 +19,9 @@ pub(super) fn pages() -> Vec<Page> {
 
 fn undelete(request: &mut Request<'_>) -> Result {
     let fields = &request.fields;
-    let since_ms = fields.has("since").then(|| fields.get("since").parse()).transpose();
+    let since = fields.get("since");
+    let as_time = |_| model::time::parse(since, request.now).map(model::Timestamp::ms);
+    let since_ms = fields.has("since").then(|| since.parse().or_else(as_time)).transpose();
     let chosen = Deletions {
         id: fields.get("id"),
         author: fields.get("author"),

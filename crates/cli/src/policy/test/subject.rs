@@ -91,8 +91,9 @@ impl Subject {
         question: Question<'_>,
     ) -> Result<Explanation, String> {
         let time = question.context.iter().rfind(|(key, _)| fold(key) == TIME_KEY);
-        let now = time
-            .map_or(Some(question.now), |(_, values)| Timestamp::parse_iso8601(&values.concat()));
+        let now = time.map_or(Some(question.now), |(_, values)| {
+            model::time::parse_instant(&values.concat()).ok()
+        });
         let now = now.ok_or("aws:CurrentTime must be a time such as 2030-01-31T00:00:00Z")?;
         let Question { action, resource, .. } = question;
         match (self, principal) {
