@@ -69,7 +69,8 @@ impl Credentials {
         Self::from_profile(environment, "default")
     }
 
-    fn from_environment(environment: &Environment) -> Option<Self> {
+    /// Reads `AWS_ACCESS_KEY_ID` and the variables that go with it.
+    pub fn from_environment(environment: &Environment) -> Option<Self> {
         let secret = |name| environment.get(name).map(|text| Secret::new(text.to_owned()));
         Some(Self {
             access_key_id: environment.get("AWS_ACCESS_KEY_ID")?.to_owned(),
@@ -99,20 +100,14 @@ impl Credentials {
         let mut values = [None, None, None];
         let names = ["aws_access_key_id", "aws_secret_access_key", "aws_session_token"];
         let is_plain = |byte: u8| byte.is_ascii_graphic() && !b"\"'#;".contains(&byte);
-        let mut inside = false;
-        for (line, number) in text.lines().map(str::trim).zip(1..) {
-            if let Some((name, _)) = line.strip_prefix('[').and_then(|rest| rest.split_once(']')) {
-                inside = name.trim() == profile;
-            } else if let Some((name, value)) = line.split_once(['=', ':']).filter(|_| inside) {
-                let (name, value) = (name.trim().to_ascii_lowercase(), value.trim());
-                let Some(index) = names.iter().position(|known| *known == name) else { continue };
-                if !value.bytes().all(is_plain) {
-                    return Err(format!(
-                        "line {number}: `{name}` must be ASCII without quotes, spaces or a comment"
-                    ));
-                }
-                values[index] = (!value.is_empty()).then(|| value.to_owned());
+        for (number, name, value) in profile_lines(text, profile) {
+            let Some(index) = names.iter().position(|known| *known == name) else { continue };
+            if !value.bytes().all(is_plain) {
+                return Err(format!(
+                    "line {number}: `{name}` must be ASCII without quotes, spaces or a comment"
+                ));
             }
+            values[index] = (!value.is_empty()).then(|| value.to_owned());
         }
         match values {
             [Some(access_key_id), Some(secret), token] => Ok(Some(Self {
@@ -125,6 +120,23 @@ impl Credentials {
             [Some(_), None, _] => Err(format!("profile `{profile}` lacks `{}`", names[1])),
         }
     }
+}
+
+/// Returns the settings of one section of AWS's credentials file: each line's number, its key in
+/// lower case, and its value.
+pub fn profile_lines<'a>(
+    text: &'a str,
+    profile: &str,
+) -> impl Iterator<Item = (usize, String, &'a str)> {
+    let mut inside = false;
+    text.lines().map(str::trim).zip(1..).filter_map(move |(line, number)| {
+        if let Some((name, _)) = line.strip_prefix('[').and_then(|rest| rest.split_once(']')) {
+            inside = name.trim() == profile;
+            return None;
+        }
+        let (name, value) = line.split_once(['=', ':']).filter(|_| inside)?;
+        Some((number, name.trim().to_ascii_lowercase(), value.trim()))
+    })
 }
 
 /// Returns the login of an AWS profile that runs `writ credential-process` without a role.

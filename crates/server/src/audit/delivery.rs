@@ -1,6 +1,7 @@
 //! The task that uploads the outbox's files to the bucket.
 //!
-//! **Invariants.** No call waits for delivery. A failed upload is retried while its file exists.
+//! **Invariants.** No call waits for delivery. A failed upload is retried while its file exists,
+//! and holds up no other.
 
 use std::{
     fs, io,
@@ -15,7 +16,7 @@ use wire::v1;
 use super::{
     bucket::{Bucket, DeliveryError},
     outbox::Outbox,
-    trail::fingerprint,
+    trail::{PUBLIC_KEYS, fingerprint},
 };
 use crate::runtime::clock;
 
@@ -108,7 +109,11 @@ impl Delivery {
 
     /// Returns the number of files in the batch.
     async fn upload_batch(self: &Arc<Self>) -> Result<usize, DeliveryError> {
-        self.public_key_sent.get_or_try_init(|| self.upload_public_key()).await?;
+        let public_key =
+            match self.public_key_sent.get_or_try_init(|| self.upload_public_key()).await {
+                Err(error) if !error.is_final() => return Err(error),
+                sent => sent.map(drop),
+            };
         let keys = self.blocking(|this| Ok(this.outbox.next(BATCH_MAX))).await?;
         let count = keys.len();
         let uploads: Vec<_> = keys.into_iter().map(|key| self.upload(key)).collect();
@@ -117,36 +122,47 @@ impl Delivery {
         while let Some((key, result)) = uploads.next().await {
             result.inspect_err(|_| self.outbox.failed(&key))?;
         }
-        Ok(count)
+        public_key.map(|()| count)
     }
 
     /// The key lets an auditor verify the digests after the node is gone.
     async fn upload_public_key(self: &Arc<Self>) -> Result<(), DeliveryError> {
-        let key = format!("public-keys/{}.der", fingerprint(&self.public_key));
-        let upload = self.blocking(move |this| this.bucket.sign(&key, this.public_key.clone()));
-        self.bucket.send(upload.await?).await
+        let key = format!("{PUBLIC_KEYS}/{}.der", fingerprint(&self.public_key));
+        if self.outbox.delivered_keys.contains(&key) {
+            return Ok(());
+        }
+        match self.bucket.put_again(&key, self.public_key.clone().into()).await {
+            // An earlier release uploaded the key before any file, and kept no record of that.
+            Err(error) if error.is_final() && self.outbox.has_delivered => {
+                tracing::warn!(key, %error, "cannot upload the audit trail's public key again");
+                Ok(())
+            }
+            Err(error) => Err(error),
+            Ok(()) => self.blocking(move |this| Ok(this.outbox.delivered_public_key(&key)?)).await,
+        }
     }
 
     async fn upload(self: &Arc<Self>, key: String) -> (String, Result<(), DeliveryError>) {
         let (read_key, sent_key) = (key.clone(), key.clone());
         let sent = async {
-            if let Some(upload) = self.blocking(move |this| this.read(&read_key)).await? {
-                self.bucket.send(upload).await?;
+            if let Some(body) = self.blocking(move |this| this.read(&read_key)).await? {
+                self.bucket.put_again(&key, body.into()).await?;
                 self.blocking(move |this| Ok(this.outbox.delivered(&sent_key)?)).await?;
             }
             Ok(())
         };
-        (key, sent.await)
+        let sent = sent.await;
+        (key, sent)
     }
 
-    /// Returns the upload of a file, or `None` if the file was deleted.
-    fn read(&self, key: &str) -> Result<Option<reqwest::Request>, DeliveryError> {
+    /// Returns the content of a file, or `None` if the file was deleted.
+    fn read(&self, key: &str) -> Result<Option<Vec<u8>>, DeliveryError> {
         match fs::read(self.outbox.directory.join(key)) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
                 self.outbox.discard(key);
                 Ok(None)
             }
-            body => self.bucket.sign(key, body?).map(Some),
+            body => Ok(Some(body?)),
         }
     }
 

@@ -15,7 +15,7 @@ use std::{
 use model::Timestamp;
 use tokio::sync::Notify;
 
-use super::files;
+use super::{files, trail::PUBLIC_KEYS};
 use crate::{engine::data_dir, observability::metrics::Metrics, runtime::clock};
 
 /// The destination's URL, then one delivered key per line.
@@ -35,6 +35,10 @@ pub(super) struct Outbox {
     pub(super) metrics: Arc<Metrics>,
     /// Signals a new file.
     pub(super) added: Notify,
+    /// The public keys that the ledger listed at the start.
+    pub(super) delivered_keys: BTreeSet<String>,
+    /// Whether it listed any file then.
+    pub(super) has_delivered: bool,
     destination: String,
     pending: Mutex<BTreeMap<String, Pending>>,
 }
@@ -57,10 +61,12 @@ impl Outbox {
         destination: &str,
         metrics: Arc<Metrics>,
     ) -> io::Result<Self> {
-        let outbox = Self {
+        let mut outbox = Self {
             directory: directory.to_owned(),
             metrics,
             added: Notify::new(),
+            delivered_keys: BTreeSet::new(),
+            has_delivered: false,
             destination: destination.to_owned(),
             pending: Mutex::default(),
         };
@@ -71,6 +77,10 @@ impl Outbox {
             .map(|file| (file.key, Pending { failures: 0, written: file.written }))
             .collect();
         outbox.metrics.audit_delivery_pending.set(outbox.pending().len() as u64);
+        outbox.has_delivered = !delivered.is_empty();
+        outbox
+            .delivered_keys
+            .extend(delivered.into_iter().filter(|it| it.starts_with(PUBLIC_KEYS)));
         Ok(outbox)
     }
 
@@ -79,7 +89,8 @@ impl Outbox {
         let text = self.read(LEDGER_FILE)?;
         let mut lines = text.lines();
         let is_current = lines.next() == Some(self.destination.as_str());
-        let kept = lines.filter(|key| is_current && self.directory.join(key).is_file());
+        let exists = |key: &str| key.starts_with(PUBLIC_KEYS) || self.directory.join(key).is_file();
+        let kept = lines.filter(|key| is_current && exists(key));
         let kept: BTreeSet<String> = kept.map(str::to_owned).collect();
         let text = kept.iter().fold(self.destination.clone(), |text, key| text + "\n" + key);
         data_dir::write(&self.directory, LEDGER_FILE, text.as_bytes()).map_err(io::Error::other)?;
@@ -115,6 +126,10 @@ impl Outbox {
         // Retention must be able to free a disk that is too full for the ledger.
         self.metrics.audit_delivered.inc();
         self.remove(key);
+        self.append(LEDGER_FILE, key)
+    }
+
+    pub(super) fn delivered_public_key(&self, key: &str) -> io::Result<()> {
         self.append(LEDGER_FILE, key)
     }
 

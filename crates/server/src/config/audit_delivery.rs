@@ -6,6 +6,8 @@ use clap::Args;
 use reqwest::Url;
 use serde::{Deserialize, Serialize};
 
+const REGION: &str = "us-east-1";
+
 /// The S3-compatible bucket that receives this node's audit files.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
@@ -18,11 +20,25 @@ pub struct AuditDeliverySettings {
     pub credentials_file: Option<PathBuf>,
     /// The CA certificates to trust, PEM.
     pub ca_file: Option<PathBuf>,
+    /// Whether the instance's metadata service may supply the credentials.
+    pub instance_metadata: bool,
+    /// The kind of encryption that each upload asks the bucket for.
+    pub server_side_encryption: Option<String>,
+    /// The KMS key for that encryption.
+    pub kms_key_id: Option<String>,
 }
 
 impl Default for AuditDeliverySettings {
     fn default() -> Self {
-        Self { url: None, region: "us-east-1".to_owned(), credentials_file: None, ca_file: None }
+        Self {
+            url: None,
+            region: REGION.to_owned(),
+            credentials_file: None,
+            ca_file: None,
+            instance_metadata: false,
+            server_side_encryption: None,
+            kms_key_id: None,
+        }
     }
 }
 
@@ -33,17 +49,27 @@ pub struct AuditDeliveryFlags {
     /// `https://BUCKET.HOST/PREFIX`. The prefix is optional.
     #[arg(long, env = "WRIT_AUDIT_DELIVERY_URL")]
     pub audit_delivery_url: Option<String>,
-    /// The region of the audit bucket.
+    /// The region of the audit bucket. A host of AWS that names a region replaces the default.
     #[arg(long, env = "WRIT_AUDIT_DELIVERY_REGION")]
     pub audit_delivery_region: Option<String>,
     /// An AWS credentials file whose profile `default` may write to the audit bucket. The node
-    /// reads it before each upload.
+    /// reads its keys before each upload. Without it, the node uses the variables of AWS's SDKs.
     #[arg(long, env = "WRIT_AUDIT_DELIVERY_CREDENTIALS_FILE")]
     pub audit_delivery_credentials_file: Option<PathBuf>,
     /// Verify the audit bucket's server with the CA certificates in this PEM file instead of the
     /// system's.
     #[arg(long, env = "WRIT_AUDIT_DELIVERY_CA_FILE")]
     pub audit_delivery_ca_file: Option<PathBuf>,
+    /// Take the audit bucket's credentials from the instance's metadata service, if neither the
+    /// credentials file nor the environment has any.
+    #[arg(long, env = "WRIT_AUDIT_DELIVERY_INSTANCE_METADATA")]
+    pub audit_delivery_instance_metadata: bool,
+    /// Ask the audit bucket to encrypt each upload: `AES256`, `aws:kms` or `aws:kms:dsse`.
+    #[arg(long, env = "WRIT_AUDIT_DELIVERY_SERVER_SIDE_ENCRYPTION")]
+    pub audit_delivery_server_side_encryption: Option<String>,
+    /// The KMS key with which the audit bucket encrypts each upload, as an id or ARN.
+    #[arg(long, env = "WRIT_AUDIT_DELIVERY_KMS_KEY_ID")]
+    pub audit_delivery_kms_key_id: Option<String>,
 }
 
 impl AuditDeliverySettings {
@@ -53,6 +79,31 @@ impl AuditDeliverySettings {
         self.credentials_file =
             flags.audit_delivery_credentials_file.or(self.credentials_file.take());
         self.ca_file = flags.audit_delivery_ca_file.or(self.ca_file.take());
+        self.instance_metadata |= flags.audit_delivery_instance_metadata;
+        self.server_side_encryption =
+            flags.audit_delivery_server_side_encryption.or(self.server_side_encryption.take());
+        self.kms_key_id = flags.audit_delivery_kms_key_id.or(self.kms_key_id.take());
+    }
+
+    /// Returns the region of the settings, or in place of the default that of AWS's host.
+    pub(crate) fn signing_region(&self) -> String {
+        let url = self.bucket_url().filter(|_| self.region == REGION);
+        let host = url.as_ref().and_then(Url::host_str).unwrap_or_default();
+        let own = host.trim_end_matches(".cn").strip_suffix(".amazonaws.com").unwrap_or_default();
+        let last = own.trim_end_matches(".vpce").rsplit('.').next().unwrap_or_default();
+        let region = last.trim_start_matches("s3-");
+        if region.matches('-').count() >= 2 { region } else { &self.region }.to_owned()
+    }
+
+    /// Whether the two settings of server-side encryption are valid together.
+    pub(super) fn has_valid_encryption(&self) -> bool {
+        match (self.server_side_encryption.as_deref(), &self.kms_key_id) {
+            (None | Some("AES256"), id) => id.is_none(),
+            (Some("aws:kms" | "aws:kms:dsse"), id) => {
+                id.iter().all(|id| !id.is_empty() && id.bytes().all(|it| it.is_ascii_graphic()))
+            }
+            (Some(_), _) => false,
+        }
     }
 
     /// Returns the URL, if it is set and valid. Its path needs no escaping in a signature.
@@ -66,8 +117,13 @@ impl AuditDeliverySettings {
 
     /// Returns the reason why a node cannot run with these settings, if there is one.
     pub(super) fn fault(&self, audit: &super::AuditSettings) -> Option<&'static str> {
-        if self.url.is_some() != self.credentials_file.is_some() {
-            Some("set both `audit_delivery.url` and `audit_delivery.credentials_file`, or neither")
+        if self.url.is_none() && self.credentials_file.is_some() {
+            Some("`audit_delivery.credentials_file` needs `audit_delivery.url`")
+        } else if !self.has_valid_encryption() {
+            Some(
+                "`audit_delivery.server_side_encryption` is `AES256`, `aws:kms` or \
+                 `aws:kms:dsse`, and `audit_delivery.kms_key_id` needs one of the last two",
+            )
         } else if self.url.is_some() && self.bucket_url().is_none() {
             Some(
                 "`audit_delivery.url` is an http or https URL without a user or query, whose \
@@ -85,4 +141,28 @@ impl AuditDeliverySettings {
 
 pub(super) fn is_plain(text: &str) -> bool {
     !text.is_empty() && text.chars().all(|c| c.is_ascii_alphanumeric() || "-_.".contains(c))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_host_of_aws_names_the_region_unless_a_setting_does() {
+        for (host, region, expected) in [
+            ("s3.eu-west-1.amazonaws.com", REGION, "eu-west-1"),
+            ("a-b-c.s3.dualstack.eu-west-1.amazonaws.com", REGION, "eu-west-1"),
+            ("bucket.s3-us-gov-west-1.amazonaws.com", REGION, "us-gov-west-1"),
+            ("s3.cn-north-1.amazonaws.com.cn", REGION, "cn-north-1"),
+            ("bucket.vpce-1a2b.s3.eu-west-1.vpce.amazonaws.com", REGION, "eu-west-1"),
+            ("a-b-c.s3.amazonaws.com", REGION, REGION),
+            ("s3-external-1.amazonaws.com", REGION, REGION),
+            ("s3.eu-west-1.example.com", REGION, REGION),
+            ("s3.eu-west-1.amazonaws.com", "other", "other"),
+        ] {
+            let (url, region) = (Some(format!("https://{host}/writ")), region.to_owned());
+            let settings = AuditDeliverySettings { url, region, ..Default::default() };
+            assert_eq!(settings.signing_region(), expected, "{host}");
+        }
+    }
 }

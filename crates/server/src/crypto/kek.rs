@@ -3,7 +3,7 @@
 //! **Invariants.** The control state decides which key is in use; the order in the source only
 //! names the target of a rotation. Reading the source again never takes a key from a running node.
 
-mod command;
+pub(crate) mod command;
 
 use std::{
     fmt,

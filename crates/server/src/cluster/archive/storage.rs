@@ -9,14 +9,13 @@ use std::{
     time::Duration,
 };
 
-use reqwest::StatusCode;
 use tokio::{task::spawn_blocking, time::timeout};
 
 use super::Error;
 use crate::{
     cluster::{
         backup::file::{check_room, parent, sync_parent},
-        bucket::{Bucket, DeliveryError},
+        bucket::{Bucket, DeliveryError, Patience},
     },
     config::ArchiveSettings,
     engine::data_dir::{self, io_error},
@@ -40,7 +39,15 @@ impl Storage {
             return Ok(Some(Self::Directory(directory.to_owned())));
         }
         settings.fault().map_or(Ok(()), |fault| Err(Error::Storage(fault.to_owned())))?;
-        Ok(Bucket::new(&settings.bucket())?.map(|bucket| Self::Bucket(Arc::new(bucket))))
+        let bucket = Bucket::of_table("archive", &settings.bucket())?;
+        Ok(bucket.map(|bucket| Self::Bucket(Arc::new(bucket))))
+    }
+
+    /// Returns the same storage for a reader of thousands of objects, which one failure must not
+    /// end.
+    pub(crate) fn patient(&self, patience: Patience) -> Self {
+        let Self::Bucket(bucket) = self else { return self.clone() };
+        Self::Bucket(Arc::new(bucket.with_patience(patience)))
     }
 
     /// Creates a folder. An upload does not, so that it notices a directory that has vanished.
@@ -68,10 +75,8 @@ impl Storage {
                 Ok(spawn_blocking(write).await??)
             }
             Self::Bucket(bucket) => {
-                let signer = Arc::clone(bucket);
-                let upload = spawn_blocking(move || signer.sign(&key, bytes)).await??;
                 let limit = PUT_WITHIN + Duration::from_secs(length / BYTES_PER_S_MIN);
-                Ok(timeout(limit, bucket.send(upload)).await.map_err(late)??)
+                Ok(timeout(limit, bucket.put(&key, bytes.into())).await.map_err(late)??)
             }
         }
     }
@@ -80,11 +85,7 @@ impl Storage {
         match self {
             Self::Directory(root) => on_disk("read", root.join(key), Path::try_exists).await,
             Self::Bucket(bucket) => {
-                match timeout(PUT_WITHIN, bucket.head(key)).await.map_err(late)? {
-                    // Only the reply to a download has an error code.
-                    Err(DeliveryError::Refused(..)) => Ok(self.get(key).await?.is_some()),
-                    found => Ok(found.map(|()| true)?),
-                }
+                Ok(timeout(PUT_WITHIN, bucket.has(key)).await.map_err(late)??)
             }
         }
     }
@@ -95,12 +96,7 @@ impl Storage {
             Self::Directory(root) => {
                 on_disk("read", root.join(key), |it| found(fs::read(it))).await
             }
-            Self::Bucket(bucket) => match with_retries(|| bucket.get(key)).await {
-                Err(DeliveryError::Refused(StatusCode::NOT_FOUND, code)) if code == "NoSuchKey" => {
-                    Ok(None)
-                }
-                object => Ok(Some(object?)),
-            },
+            Self::Bucket(bucket) => Ok(bucket.get(key).await?.map(Vec::from)),
         }
     }
 
@@ -112,7 +108,7 @@ impl Storage {
         };
         let mut names: Vec<String> = match self {
             Self::Directory(root) => on_disk("read", root.join(folder), read).await?,
-            Self::Bucket(bucket) => with_retries(|| bucket.list(folder, after)).await?,
+            Self::Bucket(bucket) => bucket.list(folder, after).await?,
         };
         names.retain(|name| name.as_str() > after);
         names.sort();
@@ -131,35 +127,15 @@ impl Storage {
 
 impl From<DeliveryError> for Error {
     fn from(error: DeliveryError) -> Self {
-        Self::Storage(match error {
-            DeliveryError::Credentials(cause) => {
-                format!("cannot use `archive.credentials_file`: {cause}")
-            }
-            DeliveryError::Certificates(cause) => format!("cannot use `archive.ca_file`: {cause}"),
-            DeliveryError::Disk(cause) => cause.to_string(),
-            DeliveryError::Refused(_, ref code) if code == "AccessDenied" => {
-                return Self::Denied(error.to_string());
-            }
-            DeliveryError::Unreachable(_) | DeliveryError::Refused(..) => error.to_string(),
-        })
-    }
-}
-
-/// Repeats a read after a passing failure. A restore makes thousands, and one must not end it.
-async fn with_retries<T, F>(read: impl Fn() -> F) -> Result<T, DeliveryError>
-where
-    F: Future<Output = Result<T, DeliveryError>>,
-{
-    for pause_ms in [50, 200, 800] {
-        match read().await {
-            Err(DeliveryError::Unreachable(_)) => {}
-            Err(DeliveryError::Refused(status, _))
-                if status.is_server_error() || status == StatusCode::TOO_MANY_REQUESTS => {}
-            result => return result,
+        match error {
+            DeliveryError::Disk(cause) => Self::Storage(cause.to_string()),
+            error if error.code() == "AccessDenied" => Self::Denied(error.to_string()),
+            DeliveryError::Credentials(_)
+            | DeliveryError::Certificates(_)
+            | DeliveryError::Unreachable(_)
+            | DeliveryError::Refused(..) => Self::Storage(error.to_string()),
         }
-        tokio::time::sleep(Duration::from_millis(pause_ms)).await;
     }
-    read().await
 }
 
 fn late(_: tokio::time::error::Elapsed) -> DeliveryError {

@@ -1,90 +1,110 @@
 //! Lists a folder of a bucket. AWS: `ListObjectsV2`.
 //!
 //! **Invariants.** A reply that is cut off, or is no listing, is an error, never an empty folder.
+//! A listing ends, also if the server's pages do not advance.
 
-use std::sync::Arc;
+use std::collections::BTreeSet;
 
-use quick_xml::{Reader, events::Event};
-use reqwest::{Method, StatusCode};
+use object_store::list::{PaginatedListOptions, PaginatedListResult, PaginatedListStore as _};
+use reqwest::StatusCode;
+use serde::Deserialize;
 
 use super::{Bucket, DeliveryError, NOT_S3};
 
-#[derive(Debug, Default, PartialEq)]
-struct Page {
-    keys: Vec<String>,
-    /// The token for the next page.
-    next: Option<String>,
+/// The number of pages in a row that may repeat a token or earlier names.
+const REPEATED_PAGES_MAX: usize = 5;
+
+/// The part of a reply that the library ignores. It would take any XML for an empty listing.
+#[derive(Clone, Copy, Debug, PartialEq, Deserialize)]
+pub(super) enum Listed {
+    ListBucketResult {
+        #[serde(default, rename = "IsTruncated")]
+        is_truncated: bool,
+    },
+}
+
+impl Listed {
+    pub(super) fn parse(xml: &[u8]) -> Option<Self> {
+        quick_xml::de::from_reader(xml).ok()
+    }
 }
 
 impl Bucket {
     /// Returns the names of the objects and folders in `folder`, which is empty or ends in `/`.
     /// It may omit those up to `after`.
     pub(crate) async fn list(
-        self: &Arc<Self>,
+        &self,
         folder: &str,
         after: &str,
     ) -> Result<Vec<String>, DeliveryError> {
-        let list = |is_virtual_hosted| self.list_as(is_virtual_hosted, folder, after);
-        // A URL with a path does not show whether its host or its path names the bucket.
-        match self.is_virtual_hosted.get().copied().or((self.url.path() == "/").then_some(true)) {
-            Some(is_virtual_hosted) => list(is_virtual_hosted).await,
-            None => match list(false).await {
-                Err(first @ DeliveryError::Refused(..)) => list(true).await.or(Err(first)),
-                listed => listed,
-            },
+        if let Some(depth) = self.depth.get() {
+            return self.list_at(*depth, folder, after).await;
         }
+        // A URL does not show whether its host or a segment of its path names the bucket.
+        let count = self.segments().count();
+        let mut errors: Vec<DeliveryError> = Vec::new();
+        for depth in [1, 0].into_iter().chain(2..=count).filter(|depth| *depth <= count) {
+            if depth > 1 && errors.iter().any(|error| weight(error) > 1) {
+                break;
+            }
+            match self.list_at(depth, folder, after).await {
+                Err(error) if error.is_final() && self.depth.get().is_none() => errors.push(error),
+                listed => return listed,
+            }
+        }
+        Err(errors.into_iter().rev().max_by_key(weight).expect("the loop tries the depth 0"))
     }
 
-    async fn list_as(
-        self: &Arc<Self>,
-        is_virtual_hosted: bool,
+    async fn list_at(
+        &self,
+        depth: usize,
         folder: &str,
         after: &str,
     ) -> Result<Vec<String>, DeliveryError> {
-        let mut url = self.url_of(folder);
-        let path = url.path().trim_start_matches('/').to_owned();
-        let in_path = path.split_once('/').filter(|_| !is_virtual_hosted);
-        let (bucket, prefix) = in_path.unwrap_or(("", &path));
-        url.set_path(bucket);
-        let query = [("list-type", "2"), ("delimiter", "/"), ("prefix", prefix)];
-        let mut start = (!after.is_empty()).then(|| ("start-after", format!("{prefix}{after}")));
-        let mut names = Vec::new();
-        loop {
-            url.query_pairs_mut().clear().extend_pairs(query).extend_pairs(&start);
-            let body = self.call(Method::GET, url.clone()).await?;
-            let page = str::from_utf8(&body).ok().and_then(parse);
-            let Page { keys, next } =
-                page.ok_or_else(|| DeliveryError::Refused(StatusCode::OK, NOT_S3.to_owned()))?;
-            self.is_virtual_hosted.get_or_init(|| is_virtual_hosted);
-            let below = keys.iter().filter_map(|key| key.strip_prefix(prefix));
-            names.extend(below.map(|name| name.trim_end_matches('/').to_owned()));
-            let Some(token) = next else { return Ok(names) };
-            start = Some(("continuation-token", token));
+        let prefix = self.segments().skip(depth).flat_map(|it| [it, "/"]).chain([folder]);
+        let prefix: String = prefix.collect();
+        let offset = (!after.is_empty()).then(|| format!("{prefix}{after}"));
+        let mut options =
+            PaginatedListOptions { offset, delimiter: Some("/".into()), ..Default::default() };
+        let (mut names, mut tokens, mut repeated) = (BTreeSet::new(), BTreeSet::new(), 0);
+        let fault = |cause: &str| DeliveryError::Refused(StatusCode::OK, cause.to_owned());
+        while repeated < REPEATED_PAGES_MAX {
+            let page = || async {
+                let store = self.store(depth).await?;
+                let page = store.list_paginated(Some(&prefix), options.clone()).await;
+                page.map_err(|error| self.explain(error))
+            };
+            let PaginatedListResult { result, page_token } =
+                self.repeat(DeliveryError::is_passing, page).await?;
+            let Some(Listed::ListBucketResult { is_truncated }) = result.extensions.get() else {
+                return Err(fault(NOT_S3));
+            };
+            self.depth.get_or_init(|| depth);
+            let keys = result.objects.iter().map(|it| &it.location).chain(&result.common_prefixes);
+            let below: Vec<_> = keys.filter_map(|key| key.as_ref().strip_prefix(&prefix)).collect();
+            let known = names.len();
+            names.extend(below.iter().map(|name| (*name).to_owned()));
+            if !is_truncated {
+                return Ok(Vec::from_iter(names));
+            }
+            let token = page_token.filter(|token| !token.is_empty());
+            let token = token.ok_or_else(|| fault("a truncated listing without a token"))?;
+            // S3 sends empty pages with new tokens while it passes over deleted objects.
+            let is_new_token = tokens.insert(token.clone());
+            let has_advanced = names.len() > known || (is_new_token && below.is_empty());
+            repeated = if has_advanced { 0 } else { repeated + 1 };
+            (options.offset, options.page_token) = (None, Some(token));
         }
+        Err(fault("the listing does not advance: the server repeats a page or its token"))
     }
 }
 
-fn parse(xml: &str) -> Option<Page> {
-    let (mut reader, mut page, mut is_truncated) = (Reader::from_str(xml), Page::default(), false);
-    loop {
-        let event = reader.read_event().ok().filter(|event| *event != Event::Eof)?;
-        if let Event::Start(element) = &event {
-            let mut text = || {
-                let span = reader.read_to_end(element.name()).ok()?;
-                let text = xml.get(span.start as usize..span.end as usize)?;
-                Some(quick_xml::escape::unescape(text).ok()?.into_owned())
-            };
-            match element.local_name().as_ref() {
-                "Key" | "Prefix" => page.keys.push(text()?),
-                "NextContinuationToken" => page.next = Some(text()?),
-                "IsTruncated" => is_truncated = text()? == "true",
-                _ => {}
-            }
-        } else if matches!(event, Event::End(it) if it.local_name().as_ref() == "ListBucketResult")
-        {
-            page.next.take_if(|token| !is_truncated || token.is_empty());
-            return (page.next.is_some() == is_truncated).then_some(page);
-        }
+/// Ranks the errors of the guesses. A wrong guess is a download, or reaches no S3 server.
+fn weight(error: &DeliveryError) -> u8 {
+    match error.code() {
+        NOT_S3 | "NoSuchKey" => 0,
+        "NoSuchBucket" => 1,
+        _ => 2,
     }
 }
 
@@ -94,14 +114,13 @@ mod tests {
 
     #[test]
     fn only_a_whole_listing_is_read() {
-        let start =
-            "<ListBucketResult><IsTruncated>true</IsTruncated><Contents><Key>a</Key></Contents>";
-        let (token, end) =
-            ("<NextContinuationToken>b&amp;</NextContinuationToken>", "</ListBucketResult>");
-        let page = Page { keys: vec!["a".to_owned()], next: Some("b&".to_owned()) };
-        assert_eq!(parse(&[start, token, end].concat()), Some(page));
-        for bad in [&[start, token].concat(), &[start, end].concat(), "<html></html>", ""] {
-            assert_eq!(parse(bad), None, "{bad}");
+        let start = "<?xml version=\"1.0\"?>\n<ListBucketResult xmlns=\"urn:s3\">\
+                     <Contents><Key>a</Key></Contents><IsTruncated>true</IsTruncated>";
+        let whole = [start, "<Contents><Key>b</Key></Contents></ListBucketResult>"].concat();
+        let expected = Listed::ListBucketResult { is_truncated: true };
+        assert_eq!(Listed::parse(whole.as_bytes()), Some(expected));
+        for bad in [start, "<html></html>", "<ListAllMyBucketsResult/>", ""] {
+            assert_eq!(Listed::parse(bad.as_bytes()), None, "{bad}");
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Runs the program that prints the key-encryption keys.
+//! Runs a program that prints secrets: the key-encryption keys, or a bucket's credentials.
 //!
 //! **Invariants.** Its time and output are bounded. Nothing that it prints reaches a log or an
 //! error.
@@ -21,7 +21,14 @@ const POLL_EVERY: Duration = Duration::from_millis(5);
 
 /// Runs `line` without a shell, and returns its standard output.
 pub(super) fn output(line: &str, limit: Duration) -> io::Result<Secret<String>> {
-    let mut words = line.split_whitespace();
+    output_of(line.split_whitespace(), limit)
+}
+
+/// As [`output`], for a program and its arguments.
+pub(crate) fn output_of<'a>(
+    mut words: impl Iterator<Item = &'a str>,
+    limit: Duration,
+) -> io::Result<Secret<String>> {
     let program = words.next().ok_or_else(|| io::Error::other("the command is empty"))?;
     let mut command = Command::new(program);
     command.args(words).stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::null());
