@@ -8,6 +8,7 @@ mod backup;
 pub mod context;
 pub mod credentials;
 mod dial;
+pub mod dump;
 #[doc(hidden)]
 pub mod duration;
 mod environment;

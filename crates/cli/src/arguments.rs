@@ -474,11 +474,11 @@ pub enum Node {
     Remove {
         /// The node's id, from `writ status`.
         node: u32,
-        /// First apply the node's writes that only a read replica has. Without this option, the
-        /// command lists such writes and prints the list's id.
+        /// First apply the node's writes that only a read replica or the archive has. Without this
+        /// option, the command lists such writes and prints the list's id.
         #[arg(long, value_name = "LIST_ID", conflicts_with = "discard")]
         resubmit: Option<String>,
-        /// Lose the node's writes that only read replicas have.
+        /// Lose the node's writes that only read replicas or the archive have.
         #[arg(long)]
         discard: bool,
         /// Confirm that this node does not run, so that waits stop naming it.

@@ -67,9 +67,19 @@ pub enum Command {
     /// Import an AWS account's users, groups, roles and policies, or load AWS managed policies.
     /// Exits with 1 if an entity was not imported. Requires writ:ImportAccount.
     Import(crate::import::Arguments),
-    /// Print the account in the format that `writ import` reads. Requires
+    /// Print the account in the format that `writ import` reads, now or as of a time. Requires
     /// iam:GetAccountAuthorizationDetails.
+    #[command(name = "export")]
+    ExportAt(crate::export::Arguments),
+    /// The released form of [`Self::ExportAt`], without its further options.
+    #[doc(hidden)]
+    #[command(skip)]
     Export(Common),
+    /// Show the changes between two times or exports, with their authors, and prepare their
+    /// undoing. Requires iam:GetAccountAuthorizationDetails.
+    ///
+    /// A time needs the archive. Exits with 1 if the account has open conflicts on either side.
+    Diff(crate::diff::Arguments),
     /// Give a user a group, or a user, role or group a policy, for a limited time.
     ///
     /// Requires iam:AddUserToGroup or iam:Attach…Policy. The condition key

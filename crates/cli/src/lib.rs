@@ -20,6 +20,7 @@ mod command;
 mod compliance;
 mod conflicts;
 pub mod context;
+mod diff;
 mod doctor;
 mod drain;
 mod duration;
@@ -63,6 +64,7 @@ pub use cli_common::{
 };
 use cli_common::{exit, node, options, session};
 pub use command::Command;
+pub use export::ArchiveReader;
 pub use import::Dump;
 use options::Format;
 pub use plan::{PlanArguments, plan};
@@ -106,7 +108,18 @@ pub fn run_boxed<'a>(
     environment: &'a Environment,
     output: &'a mut Output<'_>,
 ) -> Pin<Box<dyn Future<Output = Result<Exit, Error>> + 'a>> {
-    Box::pin(run(command, environment, output))
+    run_with_archive(command, None, environment, output)
+}
+
+/// As [`run_boxed`]. With `archive`, `writ export` and `writ diff` call no node.
+#[inline(never)]
+pub fn run_with_archive<'a>(
+    command: Command,
+    archive: Option<ArchiveReader<'a>>,
+    environment: &'a Environment,
+    output: &'a mut Output<'_>,
+) -> Pin<Box<dyn Future<Output = Result<Exit, Error>> + 'a>> {
+    Box::pin(execute(command, archive, environment, output))
 }
 
 /// Runs a command.
@@ -116,6 +129,15 @@ pub fn run_boxed<'a>(
 pub async fn run(
     command: Command,
     environment: &Environment,
+    output: &mut Output<'_>,
+) -> Result<Exit, Error> {
+    execute(command, None, environment, output).await
+}
+
+async fn execute<'a>(
+    command: Command,
+    archive: Option<ArchiveReader<'a>>,
+    environment: &'a Environment,
     output: &mut Output<'_>,
 ) -> Result<Exit, Error> {
     match command {
@@ -136,7 +158,11 @@ pub async fn run(
         Command::Policy(command) => policy::run(command, output),
         Command::Access(command) => access::run(command, environment, output).await,
         Command::Import(arguments) => import::run(arguments, environment, output).await,
-        Command::Export(common) => export::run(common, environment, output).await,
+        Command::ExportAt(arguments) => {
+            export::run(arguments, (environment, archive), output).await
+        }
+        Command::Export(common) => export::run(common.into(), (environment, archive), output).await,
+        Command::Diff(arguments) => diff::run(arguments, (environment, archive), output).await,
         Command::Conflicts(command) => conflicts::run(command, environment, output).await,
         Command::User(command) => user::run(command, environment, output).await,
         Command::Role(command) => offboarding::role(command, environment, output).await,

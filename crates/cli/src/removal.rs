@@ -139,15 +139,23 @@ async fn show_unshared(
         }
         Ok(_) | Err(_) => return Ok(()),
     };
-    let v1::ListUnsharedWritesReply { replica, count, id, writes } = list.clone();
+    let v1::ListUnsharedWritesReply { replica, count, id, writes, is_archived } = list.clone();
     let shown = writes.len();
-    let mut lines = vec![format!("{shown} of {count} writes that only replica {replica} has:")];
+    let (holder, advice) = if is_archived {
+        ("the archive".to_owned(), "To keep them, run:")
+    } else {
+        (
+            format!("replica {replica}"),
+            "A compromised replica could forge this list. If it is right, run:",
+        )
+    };
+    let mut lines = vec![format!("{shown} of {count} writes that only {holder} has:")];
     for v1::UnsharedWrite { revokes, at_ms, action, author, changes } in writes {
         let kind = if revokes { "revocation" } else { "change" };
         lines.push(format!("{kind}: {action} by {author} at {}", Timestamp::from_ms(at_ms)));
         lines.extend(changes.iter().map(|change| format!("  {change}")));
     }
-    lines.push("A compromised replica could forge this list. If it is right, run:".to_owned());
+    lines.push(advice.to_owned());
     lines.push(format!("  writ node remove {node} --resubmit {id}"));
     // A forged write must not hide itself with terminal escapes.
     let text: String =

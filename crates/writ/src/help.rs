@@ -27,6 +27,7 @@ const GROUPS: [(&str, &[&str]); 5] = [
             "undelete",
             "import",
             "export",
+            "diff",
             "conflicts",
             "watch",
         ],

@@ -11,7 +11,7 @@ use std::{
     process::ExitCode,
 };
 
-use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
+use clap::{ArgMatches, Args as _, CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 use clap_complete::Shell;
 use cli_common::options::Format;
 use mimalloc::MiMalloc;
@@ -19,7 +19,9 @@ use serde_json::json;
 use server::{
     commands::{
         dev::{DevArguments, partition, temporary},
-        health, reload, route, secret,
+        health,
+        history::Offline,
+        reload, route, secret,
     },
     config::{Config, Flags, Log, LogFormat, Otlp},
     observability::telemetry,
@@ -32,9 +34,12 @@ use self::server_exit::Supervision;
 #[global_allocator]
 static ALLOCATOR: MiMalloc = MiMalloc;
 
+/// The commands that can read an archive in place of a writer.
+const READ_ARCHIVES: [&str; 2] = ["export", "diff"];
+
 /// Writ: a distributed identity store that speaks the AWS IAM and STS APIs.
 #[derive(Parser)]
-#[command(name = "writ", version)]
+#[command(name = "writ", version, mut_subcommands = with_offline_flags)]
 struct Arguments {
     #[command(subcommand)]
     command: Command,
@@ -150,8 +155,9 @@ fn main() -> ExitCode {
     if std::env::args_os().nth(1).is_some_and(|command| command == "agent" || command == "server") {
         agent::use_small_pages();
     }
-    let parsed = Arguments::from_arg_matches(&help::grouped(Arguments::command()).get_matches());
-    let Arguments { command } = parsed.unwrap_or_else(|error| error.exit());
+    let matches = help::grouped(Arguments::command()).get_matches();
+    let Arguments { command } =
+        Arguments::from_arg_matches(&matches).unwrap_or_else(|it| it.exit());
     let mut builder = if matches!(command, Command::Agent(_)) {
         // A worker thread for each core would only add to the agent's memory.
         tokio::runtime::Builder::new_current_thread()
@@ -202,9 +208,25 @@ fn main() -> ExitCode {
         Command::Route(command) => {
             route::run(command).map_or_else(|error| fail(&error.to_string()), |text| show(&text))
         }
-        Command::Operator(command) => runtime.block_on(operate(command)),
+        Command::Operator(command) => runtime.block_on(operate(command, offline(&matches))),
         Command::Plan(arguments) => runtime.block_on(plan(*arguments)),
     }
+}
+
+/// Adds the flags that `cli` cannot define, because only `server` reads an archive.
+fn with_offline_flags(command: clap::Command) -> clap::Command {
+    if !READ_ARCHIVES.contains(&command.get_name()) {
+        return command;
+    }
+    // The description of the flags would replace that of the command.
+    let (about, long_about) = (command.get_about().cloned(), command.get_long_about().cloned());
+    let command = Offline::augment_args(command).about(about.unwrap_or_default());
+    long_about.into_iter().fold(command, clap::Command::long_about)
+}
+
+fn offline(matches: &ArgMatches) -> Option<Offline> {
+    let (_, flags) = matches.subcommand().filter(|(name, _)| READ_ARCHIVES.contains(name))?;
+    Some(Offline::from_arg_matches(flags).unwrap_or_else(|it| it.exit())).filter(Offline::is_given)
 }
 
 /// Also prints incomplete settings, because the output is a template for a new file.
@@ -342,11 +364,13 @@ async fn recover(arguments: &server::commands::recover::Arguments) -> ExitCode {
     }
 }
 
-async fn operate(command: cli::Command) -> ExitCode {
+async fn operate(command: cli::Command, offline: Option<Offline>) -> ExitCode {
     let environment = cli::Environment::of_process();
     let (mut out, mut progress) = (stdout(), stderr());
     let mut output = cli::Output { out: &mut out, progress: &mut progress };
-    exit_code(cli::run_boxed(command, &environment, &mut output).await)
+    let read = offline.as_ref().map(|offline| move |request| offline.read(request));
+    let archive = read.as_ref().map(|read| read as cli::ArchiveReader<'_>);
+    exit_code(cli::run_with_archive(command, archive, &environment, &mut output).await)
 }
 
 async fn plan(arguments: cli::PlanArguments) -> ExitCode {

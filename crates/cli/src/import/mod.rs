@@ -29,6 +29,8 @@ use self::{
 };
 use crate::{
     Common, Environment, Error, Exit, Output, api_key,
+    diff::undo,
+    export::Export,
     options::Format,
     session::{Prefer, Session},
     text_file,
@@ -80,7 +82,11 @@ enum AwsManaged {
 }
 
 /// A parsed file.
-pub struct Dump(Vec<Item>);
+pub struct Dump {
+    items: Vec<Item>,
+    /// The content of a file that `writ diff --undo` has written.
+    undoing: Option<serde_json::Value>,
+}
 
 impl Dump {
     /// Reads and parses a file.
@@ -89,10 +95,7 @@ impl Dump {
     /// When the file is unreadable, cut short or not a dump.
     pub fn read(path: &Path) -> Result<Self, Error> {
         let failed = |cause| Error::Usage(format!("cannot import `{}`: {cause}", path.display()));
-        let source = if path == Path::new("-") { Path::new("/dev/stdin") } else { path };
-        let (text, _) = text_file::read_up_to(source, text_file::DUMP_BYTES_MAX)
-            .map_err(|error| failed(error.to_string()))?;
-        let mut items = dump::parse(&text).map_err(failed)?;
+        let (_, Self { mut items, undoing }) = read(path, "import")?;
         if let Some(item) = items.iter().find(|item| item.entity.arn.starts_with("arn:aws-")) {
             let partition = item.entity.arn.split(':').nth(1).unwrap_or_default();
             return Err(failed(format!(
@@ -100,13 +103,13 @@ impl Dump {
             )));
         }
         translate::check_unique_ids(&mut items);
-        Ok(Self(items))
+        Ok(Self { items, undoing })
     }
 
     /// Loads a file into an account in memory, which keeps the file's account id.
     pub(crate) fn sandbox(path: &Path, now: Timestamp) -> Result<Sandbox, Error> {
         let failed = |cause| Error::Usage(format!("cannot load `{}`: {cause}", path.display()));
-        let Self(items) = Self::read(path)?;
+        let Self { items, .. } = Self::read(path)?;
         let account = translate::source_account(&items).and_then(|account| account.parse().ok());
         let account = account.ok_or_else(|| failed("it has no entity of an account".to_owned()))?;
         if let Some((item, fault)) = items.iter().find_map(|one| Some((one, one.fault.as_ref()?))) {
@@ -140,6 +143,17 @@ impl Dump {
     }
 }
 
+/// Returns the text of a file that parses, and its entities. `doing` is the verb of an error.
+pub(crate) fn read(path: &Path, doing: &str) -> Result<(String, Dump), Error> {
+    let failed = |cause| Error::Usage(format!("cannot {doing} `{}`: {cause}", path.display()));
+    let source = if path == Path::new("-") { Path::new("/dev/stdin") } else { path };
+    let (text, _) = text_file::read_up_to(source, text_file::DUMP_BYTES_MAX)
+        .map_err(|error| failed(error.to_string()))?;
+    let items = dump::parse(&text).map_err(failed)?;
+    let undoing = undo::recognize(&text);
+    Ok((text, Dump { items, undoing }))
+}
+
 pub(crate) async fn run(
     arguments: Arguments,
     environment: &Environment,
@@ -149,14 +163,14 @@ pub(crate) async fn run(
     if !arguments.parse_only {
         return import(dump, arguments, environment, output).await;
     }
-    let count = dump.0.len();
+    let count = dump.items.len();
     let text = format!("the file parses; entities: {count}\n");
     output.show(arguments.output, text, || json!({ "entity_count": count }))?;
     Ok(Exit::Ok)
 }
 
 async fn import(
-    Dump(mut items): Dump,
+    Dump { mut items, undoing }: Dump,
     arguments: Arguments,
     environment: &Environment,
     output: &mut Output<'_>,
@@ -178,7 +192,10 @@ async fn import(
         AwsManaged::Skip => item.kind != Kind::AwsPolicy,
     });
     let connection = Session::new(environment)?.connect_any(&common, Prefer::Writers).await?;
-    let mut sender = Sender::open(connection).await?;
+    let mut sender = Sender::open(connection.clone()).await?;
+    if let Some(file) = undoing {
+        output.progress(&undo::verify(&file, &Export::present(connection).await?)?)?;
+    }
     let weakening = if accept_changed_ids { Severity::Warning } else { Severity::Failure };
     map_accounts(&mut items, map_account, &sender, weakening, output)?;
     let mode = if update { ImportMode::Update } else { ImportMode::Create };

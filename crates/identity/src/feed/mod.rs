@@ -68,6 +68,14 @@ impl Touched {
         Self { subjects, expiries: expiries::removed_by(identity, transaction) }
     }
 
+    /// Returns the entities of an account that the transaction writes to.
+    pub fn entities(&self, account: AccountId) -> impl Iterator<Item = UniqueId> {
+        self.subjects.keys().filter_map(move |subject| {
+            let Subject::Entity(entity) = subject else { return None };
+            (entity.account == account).then_some(entity.id)
+        })
+    }
+
     /// Returns the events, causes first. Call it right after `transaction` is applied.
     pub fn after(self, identity: &Identity, transaction: &Transaction) -> Vec<v1::AddressedChange> {
         let Transaction { dot, meta, writes, .. } = transaction;

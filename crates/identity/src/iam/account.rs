@@ -8,7 +8,7 @@
 
 use std::{collections::BTreeMap, str::FromStr};
 
-use model::{AccountAlias, Constraint, GroupName, UniqueId, UniqueIdKind};
+use model::{AccountAlias, AccountId, Constraint, GroupName, Timestamp, UniqueId, UniqueIdKind};
 use wire::v1;
 
 use crate::{
@@ -316,10 +316,19 @@ enum Detailed {
 pub(crate) fn details(
     identity: &Identity,
     ctx: &Ctx<'_>,
-    GetDetails { filter, page }: &GetDetails,
+    query: &GetDetails,
 ) -> Result<Details, Error> {
     demand(identity, ctx, "iam:GetAccountAuthorizationDetails", "*", &Vec::new())?;
-    let account = ctx.caller.account;
+    Ok(details_at(identity, ctx.caller.account, query, ctx.now))
+}
+
+/// Answers `GetAccountAuthorizationDetails` from an earlier state, and authorizes no caller.
+pub fn details_at(
+    identity: &Identity,
+    account: AccountId,
+    GetDetails { filter, page }: &GetDetails,
+    now: Timestamp,
+) -> Details {
     let wanted = |kind| filter.is_empty() || filter.contains(&kind);
     let entities = |detail, kind: UniqueIdKind| {
         let first = page.first_word_in(kind.prefix()).filter(|_| wanted(detail));
@@ -351,18 +360,48 @@ pub(crate) fn details(
     let listing = page.walk(all, |detailed| Some(detailed).filter(is_used));
     let mut details = Details { next: listing.next, ..Details::default() };
     for item in listing.items {
-        match item {
-            Detailed::Entity(entity) => add_entity(identity, ctx, &mut details, entity),
-            Detailed::Policy(policy) => details.policies.push(PolicyDetail {
-                policy: managed::show(identity, account, policy),
-                versions: managed::versions(identity, policy).into_iter().map(|v| v.1).collect(),
-            }),
-        }
+        add(identity, account, now, &mut details, item);
     }
-    Ok(details)
+    details
 }
 
-fn add_entity(identity: &Identity, ctx: &Ctx<'_>, details: &mut Details, entity: Entity) {
+/// As [`details_at`], for one entity. The result is empty if an export does not list it.
+pub fn details_of(
+    identity: &Identity,
+    account: AccountId,
+    id: UniqueId,
+    now: Timestamp,
+) -> Details {
+    let (entity, mut details) = (Entity { account, id }, Details::default());
+    if identity.may_exist(entity) {
+        let is_policy = id.kind() == Some(UniqueIdKind::Policy);
+        let item = if is_policy {
+            Detailed::Policy(PolicyRef::of(entity))
+        } else {
+            Detailed::Entity(entity)
+        };
+        add(identity, account, now, &mut details, item);
+    }
+    details
+}
+
+fn add(
+    identity: &Identity,
+    account: AccountId,
+    now: Timestamp,
+    details: &mut Details,
+    item: Detailed,
+) {
+    match item {
+        Detailed::Entity(entity) => add_entity(identity, now, details, entity),
+        Detailed::Policy(policy) => details.policies.push(PolicyDetail {
+            policy: managed::show(identity, account, policy),
+            versions: managed::versions(identity, policy).into_iter().map(|v| v.1).collect(),
+        }),
+    }
+}
+
+fn add_entity(identity: &Identity, now: Timestamp, details: &mut Details, entity: Entity) {
     let policies = policies(identity, entity);
     match entity.id.kind() {
         Some(UniqueIdKind::User) => {
@@ -379,7 +418,7 @@ fn add_entity(identity: &Identity, ctx: &Ctx<'_>, details: &mut Details, entity:
             let mut instance_profiles: Vec<InstanceProfile> =
                 profiles.map(|profile| instance_profile::show(identity, profile)).collect();
             instance_profiles.sort_by_key(|profile| profile.name.fold());
-            let role = role::show_used(identity, ctx, entity);
+            let role = role::show_used(identity, now, entity);
             details.roles.push(RoleDetail { role, instance_profiles, policies });
         }
         Some(

@@ -197,8 +197,8 @@ pub(crate) fn show(identity: &Identity, entity: Entity) -> Role {
 }
 
 /// A role as it is shown, with its last use.
-pub(crate) fn show_used(identity: &Identity, ctx: &Ctx<'_>, entity: Entity) -> Role {
-    let last_used = service_access::last_of(identity, entity, ctx.now);
+pub(crate) fn show_used(identity: &Identity, now: Timestamp, entity: Entity) -> Role {
+    let last_used = service_access::last_of(identity, entity, now);
     Role { last_used: last_used.map(Box::new), ..show(identity, entity) }
 }
 
@@ -355,7 +355,7 @@ pub(crate) fn get(
 ) -> Result<Role, Error> {
     demand_named(identity, ctx, "iam:GetRole", name, Vec::new())?;
     let role = identity.may_find(ctx.caller.account, name)?;
-    Ok(Role { source: role_template::source(identity, role), ..show_used(identity, ctx, role) })
+    Ok(Role { source: role_template::source(identity, role), ..show_used(identity, ctx.now, role) })
 }
 
 pub(crate) fn list(

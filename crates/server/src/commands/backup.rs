@@ -3,11 +3,11 @@
 //! **Invariants.** No command overwrites a file. Results go to standard output and progress to
 //! standard error.
 
-mod archive;
+pub(super) mod archive;
 mod create;
-mod error;
+pub(super) mod error;
 mod first_node;
-mod progress;
+pub(super) mod progress;
 mod read;
 mod restore;
 mod survivors;
@@ -16,17 +16,17 @@ use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand, builder::ArgPredicate};
 use cli_common::options::Format;
-use identity::Identity;
 use model::Timestamp;
-use node::{ControlState, control::REGION_BYTES_MAX};
+use node::control::REGION_BYTES_MAX;
 use serde_json::{Value, json};
 use store::backup::Header;
 
 pub use self::error::BackupCommandError;
 use self::error::Error;
 use crate::{
+    cluster::backup::saved::{Saved, ids},
     config::NodeConfig,
-    crypto::{kek::Source, pki::KeyEncryptionKey},
+    crypto::kek::Source,
 };
 
 /// Stands for an omitted backup file.
@@ -104,6 +104,10 @@ pub struct Rehearsal {
     /// A file with the cluster's key-encryption key.
     #[arg(long)]
     kek_file: PathBuf,
+    /// Fail if the newest data that a restore would get is older than this, such as 1h. Without
+    /// the flag, an archive that is older than an hour causes a warning.
+    #[arg(long, value_name = "DURATION", value_parser = model::lifetime::parse_secs)]
+    max_age: Option<u64>,
     /// The output format.
     #[arg(short, long, default_value = "table")]
     output: Format,
@@ -130,12 +134,6 @@ pub struct Target {
     old_nodes_stopped: bool,
     #[command(flatten)]
     archive: archive::Options,
-}
-
-/// Both planes of a cluster, read from a backup or from survivors.
-struct Saved {
-    control: ControlState,
-    identity: Identity,
 }
 
 /// Runs a subcommand, and returns the text for standard output. Blocks on the disk.
@@ -202,10 +200,6 @@ fn describe(Header { created_ms, node, cluster_id }: &Header) -> String {
 fn to_json(Header { created_ms, node, cluster_id }: &Header, file: &Path) -> Value {
     let file = file.display().to_string();
     json!({ "file": file, "cluster_id": cluster_id, "node": node, "created_ms": created_ms })
-}
-
-fn ids(keks: &[KeyEncryptionKey]) -> String {
-    keks.iter().map(KeyEncryptionKey::id).collect::<Vec<_>>().join(", ")
 }
 
 fn parse_region(text: &str) -> Result<String, String> {

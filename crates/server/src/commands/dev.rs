@@ -117,7 +117,7 @@ fn parse_lag(text: &str) -> Result<Duration, String> {
     if matches!(text, "0" | "0s" | "0ms") { Ok(Duration::ZERO) } else { duration::parse(text) }
 }
 
-fn parse_account(text: &str) -> Result<AccountId, String> {
+pub(super) fn parse_account(text: &str) -> Result<AccountId, String> {
     text.parse().map_err(|constraint: model::Constraint| constraint.to_string())
 }
 

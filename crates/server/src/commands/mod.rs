@@ -4,6 +4,7 @@
 pub mod backup;
 pub mod dev;
 pub mod health;
+pub mod history;
 pub mod recover;
 pub mod reload;
 pub mod route;

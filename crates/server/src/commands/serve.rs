@@ -263,6 +263,9 @@ async fn sign_off(
     config: &Config,
     ended: Result<(), ServerError>,
 ) -> Result<(), ServerError> {
+    if let Some(archive) = &cluster.archive {
+        archive.announce_rollback().await;
+    }
     ended?;
     if let Some(archive) = &cluster.archive {
         archive.close(cluster).await;

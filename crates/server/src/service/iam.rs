@@ -77,7 +77,12 @@ pub(crate) async fn search(
     };
     let found =
         call.query(|node, ctx| identity::iam::search::search(node.identity(), ctx, &query, text));
-    Ok(result_of(action, &aws_api::render_json(action, &found.await?.0, "")))
+    Ok(render(action, &found.await?.0))
+}
+
+/// Returns the members of an action's result.
+pub(super) fn render(action: &str, reply: &identity::Reply) -> Value {
+    result_of(action, &aws_api::render_json(action, reply, ""))
 }
 
 /// Checks a new user's password against the account's password policy.

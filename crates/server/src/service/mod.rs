@@ -19,6 +19,7 @@ pub mod dispatch;
 pub(crate) mod downloads;
 pub(crate) mod error;
 pub(crate) mod grants;
+pub(crate) mod history;
 pub(crate) mod iam;
 pub(crate) mod instances;
 pub(crate) mod offboarding;

@@ -117,7 +117,7 @@ pub(crate) async fn node(
         withholding_conflicts: Some(withholding),
         emergency_left_ms: cluster.core.peek(|node| node.emergency_left_ms(cluster.core.now()))?,
         serves_last_state: cluster.core.peek(|node| node.serves_last_state(cluster.core.now()))?,
-        faults: faults::list(cluster),
+        faults: [faults::list(cluster), signals::archived_only(cluster).await?].concat(),
         ..GetNodeReportReply::default()
     })
 }

@@ -6,9 +6,10 @@
 use std::sync::Arc;
 
 use aws_api::Service;
+use cli_common::dump;
 use futures_util::future::join_all;
 use identity::{Command, Identity, Organization, Page, Reply, iam::timed, import::ImportEntity};
-use model::AccountId;
+use model::{AccountId, Timestamp};
 use node::Refusal;
 use rpc::IMPORT_ENTITIES_MAX;
 use serde_json::{Value, json};
@@ -22,6 +23,7 @@ use super::{
     iam,
 };
 
+pub(super) const PAGE_ITEMS: usize = 200;
 const IMPORT: Permission = Permission::Account("writ:ImportAccount");
 
 pub(crate) async fn import(
@@ -59,21 +61,33 @@ pub(crate) async fn export(
     dispatcher: &Arc<Dispatcher>,
     marker: Option<String>,
 ) -> Result<v1::ExportEntitiesReply, Error> {
-    let mut parameters = vec![("MaxItems", "200")];
+    let items = PAGE_ITEMS.to_string();
+    let mut parameters = vec![("MaxItems", items.as_str())];
     parameters.extend(marker.as_deref().map(|marker| ("Marker", marker)));
     let action = "GetAccountAuthorizationDetails";
-    let mut page =
+    let result =
         iam::run(dispatcher, call.clone(), Service::Iam, action, &parameters).await?.result;
-    let read = call.query(|node, ctx| {
-        mark_disabled_users(node.identity(), ctx.caller.account, &mut page);
-        let conflicts = node.identity().conflicts(ctx.caller.account, &Page::default());
-        Ok((
-            !conflicts.items.is_empty(),
-            timed::has_any(node.identity(), ctx.caller.account, ctx.now),
-        ))
-    });
-    let ((has_conflicts, has_grants), _token) = read.await?;
-    Ok(v1::ExportEntitiesReply { json: page.to_string(), has_conflicts, has_grants })
+    let read =
+        call.query(|node, ctx| Ok(page(node.identity(), ctx.caller.account, ctx.now, result)));
+    Ok(read.await?.0)
+}
+
+/// Adds the facts that IAM's result lacks to one page of it.
+pub(super) fn page(
+    identity: &Identity,
+    account: AccountId,
+    now: Timestamp,
+    mut result: Value,
+) -> v1::ExportEntitiesReply {
+    mark_disabled_users(identity, account, &mut result);
+    let contested = identity.contested_entities(account);
+    let ids = dump::entities(&result).filter_map(|(_, entity)| dump::id(entity)?.parse().ok());
+    v1::ExportEntitiesReply {
+        contested_ids: ids.filter(|id| contested.contains(id)).map(|id| id.to_string()).collect(),
+        json: result.to_string(),
+        has_conflicts: !identity.conflicts(account, &Page::default()).items.is_empty(),
+        has_grants: timed::has_any(identity, account, now),
+    }
 }
 
 async fn plan(
@@ -117,7 +131,7 @@ async fn write(call: Call, command: ImportEntity) -> Result<v1::ImportResult, Er
     }
 }
 
-fn mark_disabled_users(identity: &Identity, account: AccountId, page: &mut Value) {
+pub(super) fn mark_disabled_users(identity: &Identity, account: AccountId, page: &mut Value) {
     let users = page.get_mut("UserDetailList").and_then(Value::as_array_mut);
     for user in users.into_iter().flatten() {
         let id = user["UserId"].as_str().and_then(|id| id.parse().ok());

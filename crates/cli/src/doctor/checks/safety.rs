@@ -10,7 +10,7 @@ use crate::status::HEARD_WITHIN_MS;
 const BACKUP_WARNING_DAYS: u64 = 7;
 
 pub(super) fn run(survey: &Survey) -> impl Iterator<Item = Finding> {
-    [islands, inbound, writes, removed, kek, profile, backups, emergency]
+    [islands, inbound, writes, removed, kek, profile, backups, audit, emergency]
         .into_iter()
         .flat_map(|check| check(survey))
 }
@@ -167,6 +167,33 @@ fn backups(survey: &Survey) -> Vec<Finding> {
     }
     let (minutes, archiving) = (age_ms / 60_000, archives.count());
     check.or_pass(format!("the newest is {minutes} min old; writers with an archive: {archiving}"))
+}
+
+/// Finds audit trails that a restore would lose, because no backup holds a trail. Without a
+/// backup it has no line, because `backups` then warns of the loss of all data.
+fn audit(survey: &Survey) -> Vec<Finding> {
+    let mut writers = survey.reported().filter_map(|(_, it)| it.reply.writer.as_ref());
+    let is_saved = writers.any(|it| it.archive_error.is_some() || it.last_backup_ms > Some(0));
+    let Some((_, members)) = survey.probes.as_ref().filter(|_| is_saved) else { return Vec::new() };
+    let (mut check, mut undelivered) = (Check::new("audit"), Vec::new());
+    for member in members {
+        match member.controls.as_ref().filter(|it| it.audit_recording).map(|it| &it.audit_delivery)
+        {
+            Some(None) => undelivered.push(member.node),
+            Some(Some(status)) if !status.error.is_empty() && status.lag_ms > 0 => {
+                let detail =
+                    format!("a restore would lose its newest audit files: {}", status.error);
+                let action = "check the `audit_delivery` settings and the bucket";
+                check.add(Level::Warning, Some(member.node), detail, action);
+            }
+            Some(Some(_)) | None => {}
+        }
+    }
+    if !undelivered.is_empty() {
+        let detail = format!("a restore would lose the audit trail of node {}", list(undelivered));
+        check.add(Level::Warning, None, detail, "set `audit_delivery.url` on every node");
+    }
+    check.or_pass("every node that records delivers its audit trail to a bucket".to_owned())
 }
 
 /// Whether a writer reports that this replica has writes which the writers have lost.

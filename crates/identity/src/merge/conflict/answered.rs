@@ -6,6 +6,8 @@
 //!
 //! **Must not know:** how the caller is told.
 
+use std::collections::BTreeSet;
+
 use model::{AccountId, Key, UniqueId};
 
 use super::{ConflictId, inbox::Subject};
@@ -59,6 +61,24 @@ impl Identity {
         let keys = shown.iter().flat_map(|shown| self.contested_of(account, shown));
         let ids = keys.filter_map(|key| self.inbox().id_of(&Subject::Slot(key)));
         ids.take(CONTESTED_TOLD_MAX).collect()
+    }
+
+    /// Returns the entities that an account's open conflicts are about, with both ends of a link.
+    pub fn contested_entities(&self, account: AccountId) -> BTreeSet<UniqueId> {
+        let mut ids = BTreeSet::new();
+        for (_, subject) in self.inbox().of(account) {
+            match subject {
+                Subject::Slot(key) => {
+                    let slot = super::ways::Slot::of(key);
+                    ids.extend(
+                        [Some(slot.entity), slot.target()].into_iter().flatten().map(|it| it.id),
+                    );
+                }
+                Subject::Rivals(name) => ids.extend(self.bearers(name).into_keys()),
+                Subject::Limit(_) => {}
+            }
+        }
+        ids
     }
 
     fn contested_of(&self, account: AccountId, shown: &Shown) -> Vec<Key> {

@@ -1,7 +1,7 @@
 //! Uploads base backups, and deletes the objects that no kept base backup needs.
 //!
 //! **Invariants.** Segments keep flowing during a base backup. A writer deletes only after it has
-//! uploaded a new base backup, and never its newest segment.
+//! uploaded a new base backup, never its newest segment, and no write that its base backup lacks.
 
 use std::{
     convert::Infallible,
@@ -10,12 +10,14 @@ use std::{
     time::{Duration, Instant},
 };
 
+use crdt::{VersionVector, dominates};
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use model::Timestamp;
 use tokio::time::{sleep, timeout};
 
 use super::{
     Archive, Error, Position,
+    chain::Chain,
     folder::{BASES, Folder, Name, SEGMENTS},
 };
 use crate::{
@@ -81,10 +83,11 @@ impl Archive {
         }
         folder.create().await?;
         let name = Name { number: number + 1, created_ms: now_ms };
+        let in_base = cluster.core.peek(|own| own.durable().clone())?;
         self.upload_base(cluster, folder, name).await?;
         self.note_base(cluster, Some(name));
         tracing::info!(%name, timeline = folder.timeline, "archived a base backup");
-        if let Err(error) = self.prune(cluster, folder).await {
+        if let Err(error) = self.prune(cluster, folder, &in_base).await {
             cluster.core.metrics().backup_failures.inc();
             tracing::warn!(%error, "cannot delete old objects of the archive");
         }
@@ -124,8 +127,14 @@ impl Archive {
         self.storage.put(folder.part_key(name, part, true), bytes).await
     }
 
-    /// Also empties the folders of removed writers that ended before the oldest kept base backup.
-    async fn prune(&self, cluster: &Cluster, folder: &Folder) -> Result<(), Error> {
+    /// Also empties the folder of a removed writer once it is older than a whole set of kept base
+    /// backups, unless the newest of those lacks one of its writes.
+    async fn prune(
+        &self,
+        cluster: &Cluster,
+        folder: &Folder,
+        in_base: &VersionVector,
+    ) -> Result<(), Error> {
         let bases = folder.bases().await?;
         let kept: Vec<_> = bases.iter().rev().take(self.schedule.keep).map(|it| it.name).collect();
         let Some(oldest) = kept.last() else { return Ok(()) };
@@ -134,13 +143,37 @@ impl Archive {
         for other in Folder::all(&self.storage, &folder.timeline).await? {
             if cluster.rules().0.is_removed(other.node)
                 && other.node != folder.node
-                && other.segments(0).await?.iter().all(|it| it.created_ms < oldest.created_ms)
+                && kept.len() == self.schedule.keep
+                && self.is_obsolete(&other, *oldest, in_base).await?
             {
                 other.delete(BASES, |_| true).await?;
                 other.delete(SEGMENTS, |_| true).await?;
             }
         }
         Ok(())
+    }
+
+    /// Whether a folder ended before `oldest`, and is known to have no write beyond `in_base`.
+    async fn is_obsolete(
+        &self,
+        folder: &Folder,
+        oldest: Name,
+        in_base: &VersionVector,
+    ) -> Result<bool, Error> {
+        let (last, Some(Ok(head))) = self.newest(folder).await? else { return Ok(false) };
+        if head.name.number < last
+            || head.name.created_ms >= oldest.created_ms
+            || !dominates(in_base, &head.end)
+        {
+            return Ok(false);
+        }
+        // A base backup after the last segment can have writes that no segment has.
+        let chain = Chain::list(folder.clone(), last, self.keks.all().into()).await?;
+        let Some(base) = chain.bases.last().filter(|it| it.name.number > last) else {
+            return Ok(true);
+        };
+        let loaded = chain.load(*base, |_| (), |_| ()).await?;
+        Ok(loaded.is_ok_and(|(saved, _)| dominates(in_base, saved.identity.state().vector())))
     }
 }
 

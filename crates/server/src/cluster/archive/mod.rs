@@ -5,9 +5,11 @@
 //! folder alone can restore it. A writer uploads nothing before it has ruled out a rollback.
 
 mod bases;
+pub(crate) mod chain;
 pub(crate) mod folder;
 mod log;
 pub(crate) mod others;
+pub(crate) mod past;
 mod rollback;
 pub(crate) mod segment;
 pub(crate) mod storage;
@@ -15,11 +17,11 @@ pub(crate) mod wait;
 
 use std::{
     convert::Infallible,
-    sync::Arc,
+    sync::{Arc, OnceLock},
     time::{Duration, Instant},
 };
 
-use crdt::{NodeId, VersionVector};
+use crdt::{NodeId, VersionVector, dominates};
 use node::{ControlState, Node};
 use store::StoreHandle;
 use thiserror::Error;
@@ -28,8 +30,8 @@ use tokio::{
     time::{sleep, timeout},
 };
 
-use self::{folder::Folder, rollback::Held, storage::Storage};
-use super::{Cluster, backup};
+use self::{chain::Chain, folder::Folder, past::History, rollback::Held, storage::Storage};
+use super::{Cluster, backup, bucket::Patience};
 use crate::{
     config::{BackupSettings, Config},
     crypto::{kek::Keks, pki},
@@ -42,6 +44,8 @@ const ALARM_AFTER: Duration = Duration::from_secs(10);
 const COMPARE_WITHIN: Duration = Duration::from_secs(10);
 /// The time that a stopping node spends on its last segments.
 const CLOSE_WITHIN: Duration = Duration::from_secs(5);
+/// A caller waits for a reading of the past, and can ask another writer.
+const HISTORY_PATIENCE: Patience = Patience { limit: Duration::from_secs(15), report: |_| () };
 
 /// Why the archive cannot be read or updated.
 #[derive(Debug, Error)]
@@ -57,6 +61,8 @@ pub(crate) enum Error {
          `writ backup rehearse` then omits. If not, run `writ backup restore --archive`"
     )]
     Ahead(String),
+    #[error("the archive cannot show that time: {0}")]
+    Unknown(String),
     #[error(transparent)]
     File(#[from] DataDirError),
     #[error(transparent)]
@@ -83,6 +89,16 @@ pub(crate) struct Archive {
     flush: Notify,
     /// Ends the pause before the next look at the base backups.
     check_bases: Notify,
+    /// The key of the object that tells the other writers of this writer's rollback.
+    rollback_key: OnceLock<String>,
+    /// Held by a reader of the past, which builds a second copy of the state.
+    pub(crate) past_turn: Arc<tokio::sync::Mutex<()>>,
+}
+
+/// Logs each new cause of a repeated task's failure once.
+struct FailureLog {
+    message: &'static str,
+    cause: Option<String>,
 }
 
 /// The end of a writer's log in the archive. The default is that of an empty folder.
@@ -139,15 +155,20 @@ impl Archive {
             state: watch::Sender::default(),
             flush: Notify::new(),
             check_bases: Notify::new(),
+            rollback_key: OnceLock::new(),
+            past_turn: Arc::default(),
         };
-        match timeout(COMPARE_WITHIN, archive.compare_at_start()).await {
-            Ok(Ok(())) => {}
-            Ok(Err(error @ Error::Ahead(_))) => return Err(error),
-            Ok(Err(_)) | Err(_) => {
-                tracing::warn!(
-                    "cannot read the archive: the node serves, and looks for a rollback later"
-                );
+        let late = |_| Err(Error::Storage("no reply in time".to_owned()));
+        match timeout(COMPARE_WITHIN, archive.compare_at_start()).await.unwrap_or_else(late) {
+            Ok(()) => {}
+            Err(error @ Error::Ahead(_)) => {
+                archive.announce_rollback().await;
+                return Err(error);
             }
+            Err(error) => tracing::warn!(
+                %error,
+                "cannot read the archive: the node serves, and looks for a rollback later"
+            ),
         }
         Ok(Some(Arc::new(archive)))
     }
@@ -177,8 +198,9 @@ impl Archive {
         }
         let folder = self.folder(&cluster.rules().0, NodeId(cluster.local.node));
         let uploaded = timeout(CLOSE_WITHIN, self.upload_log(cluster, &folder, true)).await;
-        if !matches!(uploaded, Ok(Ok(()))) {
-            tracing::warn!("the node stops, and the archive may lack its last writes");
+        let uploaded = uploaded.map(|result| result.map_err(|error| error.to_string()));
+        if let Err(error) = uploaded.unwrap_or_else(|_| Err("no reply in time".to_owned())) {
+            tracing::warn!(error, "the node stops, and the archive may lack its last writes");
         }
     }
 
@@ -190,7 +212,40 @@ impl Archive {
         error.or_else(|| (state.lag() >= ALARM_AFTER).then(slow))
     }
 
-    fn folder(&self, control: &ControlState, node: NodeId) -> Folder {
+    /// Reads the heads of all chains, once this writer's own has its writes or cannot get them.
+    pub(crate) async fn history(&self, cluster: &Cluster) -> Result<History, Error> {
+        let (control, vector) =
+            cluster.core.peek(|own| (own.control().clone(), own.durable().clone()))?;
+        let is_current = |state: &State| {
+            let has_all = state.position.as_ref().is_some_and(|it| dominates(&it.end, &vector));
+            has_all || state.log.error.is_some()
+        };
+        self.flush.notify_one();
+        // The replay finds out whether its time needs the writes that are missing.
+        let _late =
+            timeout(CLOSE_WITHIN, self.state.subscribe().wait_for(is_current)).await.is_err();
+        let storage = self.storage.patient(HISTORY_PATIENCE);
+        let (timeline, keks) = (folder::timeline(&control), self.keks.all().into());
+        History::read(Chain::all(&storage, &timeline, keks).await?, Some((control, vector))).await
+    }
+
+    /// Lists a folder. It omits the segments before the newest base backup if `have` covers them.
+    pub(crate) async fn chain_after(
+        &self,
+        folder: Folder,
+        have: &VersionVector,
+    ) -> Result<Chain, Error> {
+        let keks: Arc<[_]> = self.keks.all().into();
+        let from = folder.bases().await?.last().map_or(0, |it| it.name.number.saturating_sub(1));
+        let recent = Chain::list(folder.clone(), from, keks.clone()).await?;
+        if recent.starts_within(have).await? {
+            Ok(recent)
+        } else {
+            Chain::list(folder, 0, keks).await
+        }
+    }
+
+    pub(crate) fn folder(&self, control: &ControlState, node: NodeId) -> Folder {
         Folder { storage: self.storage.clone(), timeline: folder::timeline(control), node }
     }
 
@@ -217,6 +272,21 @@ impl State {
     fn lag(&self) -> Duration {
         let since = self.log.behind_since.into_iter().chain(self.bases.behind_since).min();
         since.map_or(Duration::ZERO, |since| since.elapsed())
+    }
+}
+
+impl FailureLog {
+    fn new(message: &'static str) -> Self {
+        Self { message, cause: None }
+    }
+
+    fn note<T>(&mut self, result: Result<T, Error>) -> Option<T> {
+        let cause = result.as_ref().err().map(ToString::to_string);
+        if let Some(error) = cause.as_ref().filter(|_| cause != self.cause) {
+            tracing::warn!(error, "{}", self.message);
+        }
+        self.cause = cause;
+        result.ok()
     }
 }
 

@@ -10,7 +10,7 @@ use model::Timestamp;
 use tokio::time::sleep;
 
 use super::{
-    Error,
+    Error, FailureLog,
     folder::{Folder, Name, cluster_of},
     storage::Storage,
 };
@@ -60,12 +60,12 @@ pub(crate) async fn may_run(
 /// Reports each timeline that keeps a restore from choosing this writer's own.
 pub(super) async fn watch(cluster: &Cluster, own: &Folder) -> Infallible {
     let (mut timelines, mut pause) = (BTreeMap::new(), PAUSE_FIRST);
+    let mut log = FailureLog::new("cannot look for other clusters in the archive");
     loop {
         sleep(pause).await;
         pause = PAUSE_MAX.min(pause * 2);
-        match look(own, &mut timelines).await {
-            Ok(found) => cluster.sightings.set(Source::Archive, found, cluster.core.metrics()),
-            Err(error) => tracing::debug!(%error, "cannot look for other clusters in the archive"),
+        if let Some(found) = log.note(look(own, &mut timelines).await) {
+            cluster.sightings.set(Source::Archive, found, cluster.core.metrics());
         }
     }
 }

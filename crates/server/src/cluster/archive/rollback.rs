@@ -11,7 +11,7 @@ use store::StoreHandle;
 use tokio::time::{sleep, timeout};
 
 use super::{
-    Archive, Error, Position,
+    Archive, Error, FailureLog, Position,
     folder::Folder,
     segment::{Segment, Unreadable},
 };
@@ -23,7 +23,8 @@ use crate::{
 /// A writer without a Raft leader reads the other folders at this interval.
 const LOOK_EVERY: Duration = Duration::from_secs(3);
 /// The time that a rolled-back writer spends on telling the others.
-const ANNOUNCE_WITHIN: Duration = Duration::from_secs(2);
+const ANNOUNCE_WITHIN: Duration = Duration::from_secs(20);
+const ANNOUNCE_EVERY: Duration = Duration::from_millis(500);
 
 /// The data that a writer had at one instant.
 pub(super) struct Held {
@@ -80,16 +81,40 @@ impl Archive {
 
     /// Returns only if the other writers' folders show a rollback. Those writers may start later.
     pub(super) async fn watch_other_writers(&self, cluster: &Cluster) -> Error {
+        let mut log = FailureLog::new("cannot look for a rollback in the other writers' folders");
         loop {
             sleep(LOOK_EVERY).await;
             if cluster.control.is_stalled()
                 && let Ok(before) = self.held(cluster)
-                && let Ok(heads) = self.other_heads(&before).await
+                && let Some(heads) = log.note(self.other_heads(&before).await)
                 && let Ok(after) = self.held(cluster)
                 && let Err(rollback) = self.compare_with_others(&after, &heads)
             {
                 return rollback;
             }
+        }
+    }
+
+    /// Tells the other writers if this writer has found its rollback. It must not serve meanwhile.
+    pub(crate) async fn announce_rollback(&self) {
+        let Some(key) = self.rollback_key.get() else { return };
+        let mut cause = "no reply in time".to_owned();
+        let upload = async {
+            while let Err(error) = self.storage.put(key.clone(), Vec::new()).await {
+                cause = error.to_string();
+                // A write-once bucket refuses to repeat an upload whose reply was lost.
+                if matches!(self.storage.has(key).await, Ok(true)) {
+                    break;
+                }
+                sleep(ANNOUNCE_EVERY).await;
+            }
+        };
+        if timeout(ANNOUNCE_WITHIN, upload).await.is_err() {
+            tracing::error!(
+                cause,
+                "cannot tell the other writers of the rollback: a writer that missed the lost \
+                 writes may still serve, so stop it"
+            );
         }
     }
 
@@ -137,9 +162,8 @@ impl Archive {
         match newest {
             Some(Ok(segment)) => {
                 if let Some(evidence) = held.lacks(&segment) {
-                    let (error, key) = (self.fence(evidence), folder.rollback_key(segment.name));
-                    let _lost = timeout(ANNOUNCE_WITHIN, self.storage.put(key, Vec::new())).await;
-                    return Err(error);
+                    self.rollback_key.get_or_init(|| folder.rollback_key(segment.name));
+                    return Err(self.fence(evidence));
                 }
                 if segment.name.number == number && used == 0 {
                     position =
@@ -220,7 +244,7 @@ impl Archive {
     }
 
     /// Also returns the greatest number that a segment has had.
-    async fn newest(&self, folder: &Folder) -> Result<(u64, Newest), Error> {
+    pub(crate) async fn newest(&self, folder: &Folder) -> Result<(u64, Newest), Error> {
         let from = folder.bases().await?.last().map_or(0, |it| it.name.number.saturating_sub(1));
         let names = folder.segments(from).await?;
         let number = names.last().map_or(from, |name| name.number);
@@ -233,6 +257,7 @@ impl Archive {
                         "a segment is damaged"
                     );
                 }
+                Err(Unreadable::Deleted) => {}
                 read => return Ok((number, Some(read))),
             }
         }

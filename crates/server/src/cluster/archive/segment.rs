@@ -28,6 +28,8 @@ pub(crate) enum Unreadable {
     Key(String),
     #[error("is damaged ({0})")]
     Damaged(String),
+    #[error("was deleted")]
+    Deleted,
     #[error("has format {0}, but this release reads format {FORMAT}")]
     Format(u32),
 }
@@ -57,7 +59,7 @@ impl Folder {
     ) -> Result<Result<Segment, Unreadable>, super::Error> {
         let key = self.segment_key(name);
         let file = self.storage.get(&key).await?;
-        let open = move || open(name, &key, &file.ok_or_else(|| damaged("it was deleted"))?, &keks);
+        let open = move || open(name, &key, &file.ok_or(Unreadable::Deleted)?, &keks);
         Ok(tokio::task::spawn_blocking(open).await?)
     }
 }

@@ -8,6 +8,7 @@
 mod catch_up;
 pub(crate) mod file;
 pub(crate) mod newest;
+pub(crate) mod saved;
 pub(crate) mod schedule;
 
 use std::sync::Arc;

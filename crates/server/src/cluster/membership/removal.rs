@@ -18,7 +18,7 @@ use node::{Node, NodeState, NodeStatus, Role};
 use tokio::time::{Instant, MissedTickBehavior, interval};
 use wire::v1::{self, control_command::Command};
 
-use super::unshared;
+use super::unshared::{self, UnsharedError};
 use crate::{
     cluster::{Cluster, control},
     engine::handle::Stopping,
@@ -29,6 +29,8 @@ use crate::{
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 /// Who has not looked for so long begins to watch anew.
 const PAUSE_MAX: Duration = Duration::from_secs(5);
+/// The pause before the leader looks again at a writer whose eviction would lose archived writes.
+const SPARE_FOR: Duration = Duration::from_secs(30);
 
 /// Removes members that nothing was heard of for longer than `after`, while this node leads, until
 /// told to stop.
@@ -52,7 +54,7 @@ pub async fn evict_roles(cluster: Arc<Cluster>, roles: &[Role], after: Duration,
         if let Some(node) = gone {
             tokio::select! {
                 () = stop.stopped() => return,
-                () = remove(&cluster, node, after) => {}
+                () = remove(&cluster, node, after, &mut watch) => {}
             }
         }
     }
@@ -79,7 +81,9 @@ fn gone(
     let can_judge =
         cluster.control.leader() == Some(cluster.local.node) && agree_without(cluster, 0)?.is_ok();
     let silent = watch.look(Instant::now(), if can_judge { &heard } else { &[] });
-    let longest = silent.into_iter().max_by_key(|(_, silence)| *silence);
+    watch.spared.retain(|_, since| since.elapsed() < SPARE_FOR);
+    let silent = silent.into_iter().filter(|(node, _)| !watch.spared.contains_key(node));
+    let longest = silent.max_by_key(|(_, silence)| *silence);
     Ok(longest.filter(|(_, silence)| *silence > after).map(|(node, _)| node))
 }
 
@@ -101,13 +105,20 @@ fn at(now: Timestamp, ago_ms: u64) -> Timestamp {
     Timestamp::from_ms(now.ms().saturating_sub(ago_ms))
 }
 
-async fn remove(cluster: &Arc<Cluster>, node: NodeId, after: Duration) {
+async fn remove(cluster: &Arc<Cluster>, node: NodeId, after: Duration, watch: &mut Watch) {
     match agree_without(cluster, node.0) {
         Ok(Ok(())) => {}
         Ok(Err(why)) => {
             return tracing::warn!(%node, %why, "an offline node cannot be evicted");
         }
         Err(Stopping) => return,
+    }
+    let archived = unshared::archived::count(cluster, node).await;
+    if !matches!(archived, Ok(0)) {
+        watch.spared.insert(node, Instant::now());
+        let why =
+            archived.map_or_else(|it| it, |count| UnsharedError::Archived { writer: node, count });
+        return tracing::warn!(%node, %why, "an offline node cannot be evicted");
     }
     let command = Command::RemoveNode(v1::RemoveNode { node: node.0, epoch: 0 });
     match control::propose(&cluster.control, command).await {
@@ -122,6 +133,8 @@ struct Watch {
     looked: Option<Instant>,
     /// When a member was last heard by the node's clock, and when that was first seen here.
     members: BTreeMap<NodeId, (Timestamp, Instant)>,
+    /// The writers that the archive kept from an eviction, each with the time of that look.
+    spared: BTreeMap<NodeId, Instant>,
 }
 
 impl Watch {

@@ -1,13 +1,18 @@
-//! Saves the writes of a lost writer that only a read replica has.
+//! Saves the writes of a lost writer that only a read replica or the archive has.
 //!
 //! **Invariants.** A replica could forge them. So this writer decodes and describes them itself,
 //! and applies only the bytes whose hash an operator has approved.
 
+pub(crate) mod archived;
 pub(crate) mod saved;
 
-use std::{collections::VecDeque, time::Duration};
+use std::{
+    collections::{BTreeMap, VecDeque},
+    time::Duration,
+};
 
 use crdt::{Dot, NodeId, VersionVector, advance, covers, dominates};
+use identity::merge::conflict::{Review, ReviewedWrite};
 use node::{Input, Node, Role, RosterEntry};
 use rpc::{MESSAGE_BYTES_MAX, client::connect, v1::member_client::MemberClient};
 use sha2::{Digest as _, Sha256};
@@ -35,7 +40,8 @@ type Record = (Transaction, Vec<u8>);
 
 /// The oldest unshared writes of a writer, and the unshared writes that they depend on.
 pub(crate) struct Unshared {
-    pub(crate) replica: NodeId,
+    /// `None` if the writes are from the archive.
+    pub(crate) replica: Option<NodeId>,
     /// The number of all its unshared writes, plus the other writers' in this list.
     pub(crate) count: u64,
     pub(crate) transactions: Vec<Transaction>,
@@ -50,6 +56,17 @@ pub(crate) enum UnsharedError {
          `--resubmit` or `--discard`"
     )]
     Held { writer: NodeId, replica: NodeId, count: u64 },
+    #[error(
+        "only the archive has the last {count} writes of node {writer}, which may include \
+         revocations: start node {writer}, or run `writ node remove {writer}` with `--resubmit` \
+         or `--discard`"
+    )]
+    Archived { writer: NodeId, count: u64 },
+    #[error(
+        "cannot get the last writes of node {writer} from the archive: {cause}. Try again, or run \
+         `writ node remove {writer} --discard`; `writ backup rehearse` then names the lost ones"
+    )]
+    ArchiveUnread { writer: NodeId, cause: String },
     #[error("cannot read the writes from replica {0}: {1}")]
     Unread(NodeId, String),
     #[error("the id is not that of the current list of writes")]
@@ -73,10 +90,13 @@ pub(crate) async fn check(cluster: &Cluster, writer: NodeId) -> Result<(), Unsha
         let left = REPORT_WITHIN.saturating_sub(Duration::from_millis(running_ms));
         timeout(left, reported).await.unwrap_or(Ok(()))?;
     }
-    let Some((replica, count)) = core.peek(|own| holder(cluster, own, writer))? else {
-        return Ok(());
-    };
-    Err(UnsharedError::Held { writer, replica, count })
+    if let Some((replica, count)) = core.peek(|own| holder(cluster, own, writer))? {
+        return Err(UnsharedError::Held { writer, replica, count });
+    }
+    match archived::count(cluster, writer).await? {
+        0 => Ok(()),
+        count => Err(UnsharedError::Archived { writer, count }),
+    }
 }
 
 /// Returns the replica that received the most unshared writes of `writer`, and their number. That
@@ -89,32 +109,63 @@ pub(crate) fn holder(cluster: &Cluster, own: &Node, writer: NodeId) -> Option<(N
     reported.chain(saved).max_by_key(|(replica, count)| (*count, own.is_connected(*replica)))
 }
 
-/// Reads the unshared writes of `writer` from a replica, with the writes of other lost writers
-/// that they depend on. The list is in causal order, and this node can apply all of it.
+/// Reads the unshared writes of `writer`, with the writes of other lost writers that they depend
+/// on. The archive is the source unless a replica has more, because no replica can forge it. The
+/// list is in causal order, and this node can apply all of it.
 pub(crate) async fn read(
     cluster: &Cluster,
     writer: NodeId,
 ) -> Result<Option<Unshared>, UnsharedError> {
-    let Some((replica, count)) = cluster.core.peek(|own| holder(cluster, own, writer))? else {
-        return Ok(None);
+    let held = cluster.core.peek(|own| holder(cluster, own, writer))?;
+    let (replica, count) = match (held, archived::count(cluster, writer).await) {
+        (Some((_, held)), Ok(count)) if count >= held => (None, count),
+        (Some((replica, count)), _) => (Some(replica), count),
+        (None, count) => (None, count?),
     };
+    if count == 0 {
+        return Ok(None);
+    }
     let (have, writers) = cluster.core.peek(|own| {
         (own.vector().clone(), own.control().writers().map(|it| it.node).collect::<Vec<_>>())
     })?;
-    let own = read_log(cluster, replica, have.dot(writer)).await?;
-    let needed = own.back().map(|(last, _)| last.deps.clone()).unwrap_or_default();
-    let mut logs = vec![own];
-    for other in writers.into_iter().filter(|it| *it != writer && needed.get(it) > have.get(it)) {
-        let mut log = read_log(cluster, replica, have.dot(other)).await?;
-        log.retain(|(one, _)| covers(&needed, &one.dot));
+    let unread = |cause: String| UnsharedError::ArchiveUnread { writer, cause };
+    let mut archived = BTreeMap::new();
+    if replica.is_none() {
+        archived =
+            archived::read(cluster, writer, &have).await.map_err(|it| unread(it.to_string()))?;
+    }
+    let (mut logs, mut needed) = (Vec::new(), have.clone());
+    let others = writers.into_iter().filter(|other| *other != writer);
+    for origin in [writer].into_iter().chain(others) {
+        let mut log = match replica {
+            _ if origin != writer && needed.get(&origin) <= have.get(&origin) => continue,
+            Some(replica) => read_log(cluster, replica, have.dot(origin)).await?,
+            None => archived.remove(&origin).unwrap_or_default(),
+        };
+        if origin == writer {
+            needed = log.back().map(|(last, _)| last.deps.clone()).unwrap_or_default();
+        }
+        log.retain(|(one, _)| origin == writer || covers(&needed, &one.dot));
         logs.push(log);
     }
     let (transactions, encoded): (Vec<_>, _) = in_causal_order(have, logs).into_iter().unzip();
     if transactions.is_empty() {
-        return Err(UnsharedError::Orphaned);
+        let lacking = || unread("its log lacks them, or writes that they depend on".to_owned());
+        return Err(replica.map_or_else(lacking, |_| UnsharedError::Orphaned));
     }
     let others = transactions.iter().filter(|one| one.dot.actor != writer).count() as u64;
     Ok(Some(Unshared { replica, count: count.saturating_add(others), transactions, encoded }))
+}
+
+/// Whether a transaction takes access away, as far as its action and its values show.
+pub(crate) fn revokes(Review { action, writes, .. }: &Review) -> bool {
+    let restricts = |write: &ReviewedWrite| {
+        ["inactive", "disabled"].iter().any(|word| write.value.to_lowercase().starts_with(word))
+            || write.document.as_ref().is_some_and(|text| text.contains("\"Deny\""))
+    };
+    let name = action.split(' ').next();
+    identity::COMMANDS.iter().any(|row| row.revokes() && Some(row.name) == name)
+        || writes.iter().any(restricts)
 }
 
 /// Reads the transactions that follow the dot `after` at its origin, from a connected replica or
@@ -204,7 +255,8 @@ pub(crate) async fn resubmit(
     let has_all = |own: &Node| transactions.last().is_none_or(|it| covers(own.durable(), &it.dot));
     let applied = timeout(APPLY_WITHIN, cluster.core.until(has_all)).await;
     applied.map_err(|_| UnsharedError::NotApplied)??;
-    tracing::info!(%writer, %replica, count = transactions.len(), "resubmitted a writer's writes");
+    let replica = replica.map(|replica| replica.0);
+    tracing::info!(%writer, replica, count = transactions.len(), "resubmitted a writer's writes");
     Ok(())
 }
 

@@ -3,10 +3,9 @@
 //! **Invariants.** It only reads the archive. It fails if the archive shows writes that it cannot
 //! apply, unless the operator accepts that.
 
-mod chain;
 mod growth;
 mod replay;
-mod timeline;
+pub(in crate::commands) mod timeline;
 
 use std::collections::BTreeSet;
 
@@ -16,10 +15,13 @@ use node::ControlState;
 use serde_json::{Value, json};
 
 pub(super) use self::growth::Logs;
-use self::{chain::Chain, replay::Replayed};
+use self::{replay::Replayed, timeline::Place};
 use super::{Error, Saved, first_node::check_keys, progress::say};
 use crate::{
-    cluster::{archive::folder, keys},
+    cluster::{
+        archive::{chain::Chain, folder},
+        keys,
+    },
     config::archive::BucketFlags,
     crypto::pki::KeyEncryptionKey,
 };
@@ -79,10 +81,12 @@ pub(super) async fn roll_forward(
     }
     say("listing the archive");
     let of_start = start.as_ref().map(|saved| folder::timeline(&saved.control));
-    let (name, mut chains) = timeline::choose(options, of_start, keks.into()).await?;
+    let Options { archive: urls, bucket, timeline, .. } = options;
+    let place = Place { urls, bucket, timeline: timeline.as_ref() };
+    let (name, mut chains) = timeline::choose(place, of_start, keks.into()).await?;
     let mut faults = Faults::default();
     for chain in &mut chains {
-        chain.read_head(&mut faults).await?;
+        chain.read_head().await?;
     }
     let Replayed { mut saved, transactions, took } =
         replay::run(start, &chains, &mut faults).await?;

@@ -23,27 +23,21 @@ impl BackupCommandError {
 }
 
 #[derive(Debug, Error)]
-pub(super) enum Error {
+pub(in crate::commands) enum Error {
     #[error(transparent)]
     Cluster(#[from] cli_common::Error),
     #[error(transparent)]
     Save(#[from] backup::Error),
     #[error(transparent)]
     Format(#[from] store::backup::BackupError),
-    #[error("the backup holds {0}")]
-    State(#[from] wire::snapshot::DecodeError),
-    #[error("the backup cannot be loaded: {0}")]
-    Unstable(#[from] identity::UnstableSnapshotError),
-    #[error("the backup cannot be loaded: {0}")]
-    Control(#[from] node::control::ControlDecodeError),
+    #[error(transparent)]
+    Load(#[from] backup::saved::LoadError),
     #[error(transparent)]
     Restore(#[from] node::control::RestoreError),
     #[error(transparent)]
     KekFile(#[from] SourceError),
     #[error("wrong key: the cluster uses a different key-encryption key; the file holds {held}")]
     WrongKey { held: String },
-    #[error("wrong key: the backup needs {needed}; the file holds {held}")]
-    WrongBackupKey { needed: String, held: String },
     #[error(transparent)]
     Pki(#[from] pki::Error),
     #[error(transparent)]

@@ -8,7 +8,7 @@ use std::{
 pub(super) const REPORT_EVERY: Duration = Duration::from_secs(1);
 
 /// Prints one line.
-pub(super) fn say(line: &str) {
+pub(in crate::commands) fn say(line: &str) {
     // A closed standard error must not fail a restore.
     let _closed = writeln!(io::stderr().lock(), "{line}");
 }

@@ -6,17 +6,17 @@ use std::{
     path::Path,
 };
 
-use identity::Identity;
-use model::Timestamp;
-use node::ControlState;
 use store::backup::{Header, Reader};
-use wire::snapshot::{Decoder, Restored};
 
 use super::{
-    Error, Saved, ids,
+    Error, Saved,
     progress::{Progress, Reporting, say},
 };
-use crate::{crypto::pki::KeyEncryptionKey, engine::data_dir::io_error};
+use crate::{
+    cluster::backup::saved::{self, needed_key},
+    crypto::pki::KeyEncryptionKey,
+    engine::data_dir::io_error,
+};
 
 /// Checks the file's checksums. Returns the header and a description of the backup's key.
 pub(super) fn verify(path: &Path) -> Result<(Header, String), Error> {
@@ -28,29 +28,8 @@ pub(super) fn verify(path: &Path) -> Result<(Header, String), Error> {
 
 /// Decrypts the file and loads it as a starting node would.
 pub(super) fn load(path: &Path, keks: &[KeyEncryptionKey]) -> Result<(Header, Saved), Error> {
-    decrypt(open(path)?, keks)
-}
-
-/// As [`load`], for a backup from any source.
-pub(super) fn decrypt(
-    reader: Reader<impl Read>,
-    keks: &[KeyEncryptionKey],
-) -> Result<(Header, Saved), Error> {
-    let mut keys = keks.iter().map(KeyEncryptionKey::backup_key);
-    let wrong = || Error::WrongBackupKey { needed: needed_key(&reader), held: ids(keks) };
-    let key = keys.find(|key| reader.uses_key(key.expose())).ok_or_else(wrong)?;
-    let (header, mut decoder) = (reader.header().clone(), Decoder::default());
-    let push = |bytes: &[u8]| decoder.push(bytes).map_err(Error::State);
-    let control = ControlState::decode(&reader.decrypt(key.expose(), push)?)?;
-    say("checking the data");
-    let Restored { state, doubts, newest: _ } = decoder.finish()?;
-    Ok((header, Saved { control, identity: Identity::restore(state, doubts)? }))
-}
-
-fn needed_key(reader: &Reader<impl Read>) -> String {
-    let created = Timestamp::from_ms(reader.header().created_ms);
-    let which = reader.key_id().unwrap_or_else(|| format!("that was in use at {created}"));
-    format!("the key-encryption key {which}")
+    let reader = open(path)?;
+    Ok((reader.header().clone(), saved::load(reader, keks, say)?.0))
 }
 
 fn open(path: &Path) -> Result<Reader<impl Read>, Error> {

@@ -167,7 +167,11 @@ async fn remove(cluster: &Cluster, request: v1::RemoveNodeRequest) -> Result<Str
     }
     if is_removed {
         voters_without(cluster, node).await?;
-        return Ok(String::new());
+        return Ok(match unshared::archived::count(cluster, NodeId(node)).await {
+            Ok(0) => String::new(),
+            Ok(count) => format!("the archive has {count} that its removal discarded"),
+            Err(error) => error.to_string(),
+        });
     }
     for _ in 0..DRAINS_MAX {
         let voters = removal::agree_without(cluster, node)?;

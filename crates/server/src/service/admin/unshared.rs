@@ -27,8 +27,14 @@ pub(crate) async fn list(
         list.transactions.iter().map(|one| describe(node.identity().review(one))).collect()
     })?;
     writes.sort_by_key(|write| !write.revokes);
-    let (replica, count) = (list.replica.0, list.count);
-    Ok(v1::ListUnsharedWritesReply { replica, count, id: list.id(), writes })
+    let (replica, is_archived) = (list.replica.map_or(0, |it| it.0), list.replica.is_none());
+    Ok(v1::ListUnsharedWritesReply {
+        replica,
+        count: list.count,
+        id: list.id(),
+        writes,
+        is_archived,
+    })
 }
 
 pub(crate) async fn resubmit(
@@ -46,11 +52,9 @@ pub(crate) async fn resubmit(
     call.change(operation, body).await
 }
 
-fn describe(Review { author, author_arn, at, action, writes, .. }: Review) -> v1::UnsharedWrite {
-    let restricts = |write: &ReviewedWrite| {
-        ["inactive", "disabled"].iter().any(|word| write.value.to_lowercase().starts_with(word))
-            || write.document.as_ref().is_some_and(|text| text.contains("\"Deny\""))
-    };
+fn describe(review: Review) -> v1::UnsharedWrite {
+    let revokes = unshared::revokes(&review);
+    let Review { author, author_arn, at, action, writes, .. } = review;
     let change = |ReviewedWrite { entity, field, value, document }: &ReviewedWrite| {
         let ConflictEntity { noun, name, arn, id: _ } = entity;
         // This node has no ARN for an entity that the listed writes create.
@@ -58,10 +62,7 @@ fn describe(Review { author, author_arn, at, action, writes, .. }: Review) -> v1
         format!("{noun} {name} ({arn}), {field}: {}", document.as_ref().unwrap_or(value))
     };
     v1::UnsharedWrite {
-        revokes: identity::COMMANDS
-            .iter()
-            .any(|row| row.revokes() && Some(row.name) == action.split(' ').next())
-            || writes.iter().any(restricts),
+        revokes,
         at_ms: at.ms(),
         action,
         author: author_arn.unwrap_or_else(|| author.to_string()),

@@ -22,7 +22,7 @@ use crate::service::{
     api_keys, catalog,
     compliance::{self, node_controls},
     conflicts::{causes, messages as conflicts},
-    grants, instances, offboarding, reads,
+    grants, history, instances, offboarding, reads,
     sign_in::users,
     status, transfer, undelete, waits,
 };
@@ -210,6 +210,8 @@ operations! { |call, request, node|
     Transfer.ExportEntities(ExportEntitiesRequest) -> ExportEntitiesReply, Read, OperationsKey,
         "iam:GetAccountAuthorizationDetails",
         unary(transfer::export(call, &node.dispatcher, request.marker));
+    Transfer.ExportHistory(ExportHistoryRequest) -> ExportHistoryReply, Read, OperationsKey,
+        "iam:GetAccountAuthorizationDetails", unary(history::export(call, request));
     Reads.Query(QueryRequest) -> QueryReply, Read, OperationsKey,
         "", unary(reads::query(call, &node.dispatcher, request));
 

@@ -2,13 +2,17 @@
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
-use futures_util::{StreamExt as _, stream};
+use crdt::NodeId;
+use futures_util::{StreamExt as _, future::join_all, stream};
 use node::{Node, NodeState, NodeStatus, Role, RosterEntry};
 use tokio::time::{sleep, timeout};
 use wire::v1;
 
 use crate::{
-    cluster::{Cluster, membership::unshared::holder},
+    cluster::{
+        Cluster,
+        membership::unshared::{archived, holder},
+    },
     crypto::kek::{Keks, Source},
     engine::handle::Stopping,
     observability::metrics::Peer,
@@ -23,6 +27,7 @@ const READ_KEK_FILE_EVERY: Duration = Duration::from_secs(30);
 const RUN_KEK_COMMAND_EVERY: Duration = Duration::from_secs(600);
 /// `kek_command` gets 10 seconds, and `writ doctor` waits for 15.
 const KEK_WITHIN: Duration = Duration::from_secs(11);
+const ARCHIVE_WITHIN: Duration = Duration::from_secs(2);
 /// The interval for replicas that are joining, or that failed their last probe.
 const PROBE_EVERY: Duration = Duration::from_secs(3);
 /// The number of such rounds after which the leader probes every replica.
@@ -111,6 +116,22 @@ pub(super) async fn writer_report(
         archive_error: cluster.archive.as_ref().map(|it| it.fault().unwrap_or_default()),
         forked_replicas: cluster.core.peek(forked)?,
     }))
+}
+
+/// Names the silent writers whose last writes only the archive has. A late or failed look names
+/// none, because the `backups` check reports an archive that is down.
+pub(super) async fn archived_only(cluster: &Cluster) -> Result<Vec<v1::NodeFault>, Stopping> {
+    let (_, silent) = cluster.core.peek(|node| writers(cluster, node))?;
+    let look = async |writer: NodeId| {
+        let count = timeout(ARCHIVE_WITHIN, archived::count(cluster, writer)).await.ok()?.ok()?;
+        (count > 0).then(|| v1::NodeFault {
+            check: "writes".to_owned(),
+            text: format!("it lacks {count} writes of node {writer} that only the archive has"),
+            remedy: format!("start that writer; if it is lost, run `writ node remove {writer}`"),
+            is_warning: false,
+        })
+    };
+    Ok(join_all(silent.iter().map(|it| look(it.entry.node))).await.into_iter().flatten().collect())
 }
 
 /// Returns the replica's id if it accepts no connection.

@@ -1,14 +1,20 @@
 //! Warns a restore that the old cluster may still run.
 
-use super::chain::Chain;
 use crate::{
-    cluster::archive::others::SILENT_AFTER_MS, commands::backup::progress::say, runtime::clock,
+    cluster::archive::{chain::Chain, others::SILENT_AFTER_MS},
+    commands::backup::progress::say,
+    runtime::clock,
 };
 
 /// The writers' logs that a restore has read.
 pub(in crate::commands::backup) struct Logs(pub(super) Vec<Chain>);
 
 impl Logs {
+    /// Returns the latest time up to which the restore has a writer's log.
+    pub(in crate::commands::backup) fn restored_ms(&self) -> Option<u64> {
+        self.0.iter().filter_map(Chain::restored_end).map(|(ms, _)| ms).max()
+    }
+
     /// Lists each log again. Returns true if one has grown during the restore.
     pub(in crate::commands::backup) async fn warn_if_growing(&self) -> bool {
         let mut grown = Vec::new();

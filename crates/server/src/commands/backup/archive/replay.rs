@@ -10,20 +10,24 @@ use std::{
     time::{Duration, Instant},
 };
 
-use crdt::{Barrier, NodeId, VersionVector, advance, covers, dominates, lag};
+use crdt::{Barrier, VersionVector, advance, covers, dominates, lag};
 use futures_util::TryStreamExt as _;
 use identity::Identity;
 use node::{ControlState, History};
 use wire::transaction::Transaction;
 
-use super::{Error, Faults, Saved, chain::Chain};
+use super::{Error, Faults, Saved};
 use crate::{
-    cluster::archive::segment::Segment,
-    commands::backup::progress::{REPORT_EVERY, say},
+    cluster::{
+        archive::{
+            chain::{Chain, age, newest_control},
+            segment::{Segment, Unreadable},
+        },
+        membership::unshared::revokes,
+    },
+    commands::backup::progress::{Progress, REPORT_EVERY, say},
 };
 
-/// The time in which a writer without an archive passes a removed writer's last writes on.
-const RELAYED_WITHIN_MS: u64 = 60_000;
 /// With this many warnings, the restore only counts the discarded transactions.
 const WARNINGS_MAX: usize = 1000;
 
@@ -53,13 +57,13 @@ pub(super) async fn run(
     chains: &[Chain],
     faults: &mut Faults,
 ) -> Result<Replayed, Error> {
-    let heads = chains.iter().filter_map(|chain| chain.head.as_ref());
-    let states = heads.map(|head| &head.control).chain(start.as_ref().map(|it| &it.control));
-    let newest = states.max_by_key(|state| age(state)).cloned().unwrap_or_default();
+    let newest = newest_control(chains, start.as_ref().map(|saved| &saved.control));
     let mut order: Vec<_> = chains.iter().collect();
     order.sort_by_key(|it| (newest.is_removed(it.folder.node), Reverse(it.newest_base_ms())));
     let mut needed = order.clone();
-    needed.retain(|chain| !is_superseded(chain, chains, &newest));
+    needed.retain(|chain| !chain.is_superseded(chains, &newest));
+    // The writers prune a superseded chain, and a restore needs nothing from it.
+    needed.iter().flat_map(|chain| &chain.faults).for_each(|fault| faults.warn(fault.clone()));
     let mut replay = Replay {
         identity: Identity::default(),
         control: Default::default(),
@@ -80,7 +84,7 @@ pub(super) async fn run(
         let Some(chain) = chain.filter(|_| !replay.has_base() || replay.lacking() > 0) else {
             break;
         };
-        if let Some(base) = chain.load_base(replay.faults).await? {
+        if let Some(base) = load_base(chain, replay.faults).await? {
             let is_member = !replay.newest.is_removed(chain.folder.node);
             if is_member || dominates(&replay.newest.barrier().cut, base.identity.state().vector())
             {
@@ -91,24 +95,19 @@ pub(super) async fn run(
     replay.finish(&needed, chains)
 }
 
-/// Orders the control states of one timeline. States that differ in other parts can be equal.
-fn age(control: &ControlState) -> (u64, u64, u64, usize) {
-    (control.epoch(), control.barrier().number, control.key_revision(), control.accounts().len())
-}
-
-/// Returns true for the chain of a removed writer if every writer has archived its log since the
-/// removal. Their chains then hold all of its writes that the cluster kept.
-fn is_superseded(chain: &Chain, all: &[Chain], control: &ControlState) -> bool {
-    let is_later = |other: &Chain| {
-        other.head.as_ref().is_some_and(|head| head.control.is_removed(chain.folder.node))
-    };
-    let is_old =
-        all.iter().any(|other| other.last_ms.saturating_sub(chain.last_ms) > RELAYED_WITHIN_MS);
-    let has_reported = |node: NodeId| {
-        let mut own = all.iter().filter(|other| other.folder.node == node).peekable();
-        if own.peek().is_some() { own.any(is_later) } else { is_old }
-    };
-    control.is_removed(chain.folder.node) && control.writers().all(|it| has_reported(it.node))
+/// Loads the newest base backup of a chain that is readable.
+async fn load_base(chain: &Chain, faults: &mut Faults) -> Result<Option<Saved>, Error> {
+    for base in chain.bases.iter().rev() {
+        let mut progress = Progress::start("reading a base backup");
+        match chain.load(*base, |bytes| progress.add(bytes), say).await? {
+            Ok((saved, _)) => {
+                chain.note_restored(base.name);
+                return Ok(Some(saved));
+            }
+            Err(fault) => faults.warn(fault),
+        }
+    }
+    Ok(None)
 }
 
 impl Replay<'_> {
@@ -167,7 +166,14 @@ impl Replay<'_> {
         say(&format!("replaying the log of node {}", chain.folder.node));
         let mut segments = pin!(chain.after(self.vector().clone()).await?);
         while let Some(fetched) = segments.try_next().await? {
-            let Ok((segment, transactions)) = fetched.map_err(|it| self.faults.warn(it)) else {
+            let fetched = fetched.map_err(|fault| {
+                if !self.newest.is_removed(chain.folder.node)
+                    || !fault.ends_with(&Unreadable::Deleted.to_string())
+                {
+                    self.faults.warn(fault);
+                }
+            });
+            let Ok((segment, transactions)) = fetched else {
                 // Without a head, the rest of the chain needs a key that the restore lacks.
                 if chain.head.is_some() { continue } else { break }
             };
@@ -227,8 +233,9 @@ impl Replay<'_> {
                 review.writes.iter().map(|write| &write.entity.arn).find(|arn| !arn.is_empty());
             let of = arn.map(|arn| format!(" of {arn}")).unwrap_or_default();
             let (node, action, at) = (dot.actor, &review.action, review.at);
+            let kind = if revokes(&review) { "revocation" } else { "write" };
             self.faults
-                .warn(format!("omitted {action}{of} at {at}, a write of the removed node {node}"));
+                .warn(format!("omitted {action}{of} at {at}, a {kind} of the removed node {node}"));
         }
     }
 

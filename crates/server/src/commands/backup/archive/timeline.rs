@@ -3,28 +3,39 @@
 //! **Invariants.** It never guesses between clusters that ran at the same time, such as production
 //! and a drill, or between a cluster and an empty one that was founded after its loss.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use model::Timestamp;
 
-use super::{Error, Options, chain::Chain};
+use super::{Error, say};
 use crate::{
-    cluster::archive::{
-        folder::{Folder, cluster_of},
-        storage::Storage,
+    cluster::{
+        archive::{chain::Chain, folder::cluster_of, others, storage::Storage},
+        bucket::Patience,
     },
+    config::archive::BucketFlags,
     crypto::pki::KeyEncryptionKey,
 };
 
+/// S3 answers `SlowDown` until it has scaled.
+const PATIENCE: Patience = Patience { limit: Duration::from_secs(120), report: say };
+
 type Timelines = BTreeMap<String, Vec<Chain>>;
 
+/// The archives that a command reads, and the operator's choice of a timeline.
+pub(in crate::commands) struct Place<'a> {
+    pub(in crate::commands) urls: &'a [String],
+    pub(in crate::commands) bucket: &'a BucketFlags,
+    pub(in crate::commands) timeline: Option<&'a String>,
+}
+
 /// Returns a timeline's name and its writers' chains. `required` is the timeline of a backup.
-pub(super) async fn choose(
-    options: &Options,
+pub(in crate::commands) async fn choose(
+    place: Place<'_>,
     required: Option<String>,
     keks: Arc<[KeyEncryptionKey]>,
 ) -> Result<(String, Vec<Chain>), Error> {
-    if let (Some(required), Some(asked)) = (&required, &options.timeline)
+    if let (Some(required), Some(asked)) = (&required, place.timeline)
         && required != asked
     {
         return Err(Error::Unrestorable(format!(
@@ -32,9 +43,9 @@ pub(super) async fn choose(
         )));
     }
     let mut timelines = Timelines::new();
-    for url in &options.archive {
-        let Some(storage) = Storage::new(&options.bucket.settings(url))? else { continue };
-        let chains = list(&storage, &keks).await?;
+    for url in place.urls {
+        let Some(storage) = Storage::new(&place.bucket.settings(url))? else { continue };
+        let chains = list(&storage.patient(PATIENCE), &keks).await?;
         if chains.is_empty() {
             return Err(Error::Unrestorable(format!(
                 "`{url}` holds no archive: pass the writers' `archive.url`"
@@ -46,11 +57,11 @@ pub(super) async fn choose(
     }
     // A backup from before an earlier restore must not silently undo the revocations since then.
     if let Some(name) = &required
-        && options.timeline.is_none()
+        && place.timeline.is_none()
     {
         timelines.retain(|other, _| cluster_of(other) == cluster_of(name));
     }
-    let chosen = options.timeline.clone().or_else(|| successor(&timelines));
+    let chosen = place.timeline.cloned().or_else(|| successor(&timelines));
     let chosen = chosen.filter(|name| required.as_ref().is_none_or(|required| required == name));
     if let Some(found) = chosen.and_then(|name| timelines.remove_entry(&name)) {
         return Ok(found);
@@ -70,12 +81,9 @@ pub(super) async fn choose(
 
 async fn list(storage: &Storage, keks: &Arc<[KeyEncryptionKey]>) -> Result<Vec<Chain>, Error> {
     let mut chains = Vec::new();
-    for name in storage.list("", "").await?.iter().filter(|name| cluster_of(name).is_some()) {
-        for folder in Folder::all(storage, name).await? {
-            chains.push(Chain::list(folder, keks.clone()).await?);
-        }
+    for name in others::timelines(storage).await? {
+        chains.extend(Chain::all(storage, &name, keks.clone()).await?);
     }
-    chains.retain(|chain| chain.times_ms().next().is_some());
     Ok(chains)
 }
 
