@@ -1,4 +1,4 @@
-"""Measures the archive's delay, its cost for writes, and the speed of a restore.
+"""Measures the archive's delay, its cost for writes, and the speed of a restore and an export.
 
 PYTHONPATH=tests/e2e python tests/bench/bench_archive.py [TRANSACTIONS [SECONDS [ROUNDS]]]
 
@@ -22,6 +22,7 @@ from pathlib import Path
 from botocore.credentials import Credentials
 from support.cluster import Cluster, binary, dev_cluster, eventually
 from support.gateways import sign
+from support.history import moment
 from support.raw_requests import FORM
 from support.restored import kek_of, succeeds
 
@@ -103,12 +104,16 @@ def delay(cluster: Cluster, archive: Path) -> float:
     return time.perf_counter() - started
 
 
-def restore(cluster: Cluster, archive: Path, kek: str) -> None:
+def restore(cluster: Cluster, archive: Path, kek: str, at: str) -> None:
     target = ("--data-dir", archive.with_name("restored"), "--kek-file", kek)
     started = time.perf_counter()
     done = cluster.writ("backup", "restore", "--archive", archive, *target, "--output=json")
     taken, report = time.perf_counter() - started, json.loads(succeeds(done))["archive"]
     count = report["transactions"]
+    started = time.perf_counter()
+    succeeds(cluster.writ("export", "--at", at, "--archive", archive, "--kek-file", kek))
+    export = time.perf_counter() - started
+    print(f"{'export at a time':<21}{export:.1f} s, {export / taken:.2f} of a restore of {count:,}")
     command = [binary().with_name("bench"), "catch-up", "--json", f"--transactions={count}"]
     printed = subprocess.check_output([*command, "--directory", archive.parent])
     baseline = json.loads(printed)["rows"][-1]["per_second"]
@@ -136,9 +141,9 @@ def main(transactions: int = 200_000, seconds: int = 4, rounds: int = 6) -> None
         while count < transactions:
             count += write(archiving, 1)[0]
         archiving.wait("--stage=archived", "--timeout=60s")
-        kek = kek_of(archiving)
+        kek, at = kek_of(archiving), moment()
         running.close()
-        restore(archiving, archive, kek)
+        restore(archiving, archive, kek, at)
 
 
 if __name__ == "__main__":

@@ -9,8 +9,10 @@ import subprocess
 import pytest
 from support import issuer
 from support.archive import Archive, destroy
+from support.check_clients import make_user, policy
 from support.cluster import NOT_PROPAGATED, START_SECONDS, binary
 from support.collector import Collector
+from support.history import moment
 from support.restored import users
 from support.runbooks import SECTIONS, Runbook, follows, split
 from support.seeds import await_leader, join, members, one_cluster
@@ -199,6 +201,44 @@ def test_the_archive_is_rehearsed_and_restored(book, servers):
     destroy(writer)
     assert "may be missing" in book.run("backup restore")
     assert users(restored_node(servers).start(archive.setting).ready().iam()) == {"ada"}
+
+
+@follows("past: Undo a wrong change", "past: Export or compare", mentions=("writ diff",))
+def test_a_wrong_change_that_deletes_no_entity_is_undone(book, servers):
+    archive = Archive(servers)
+    writer = archive.found()
+    iam, names = writer.iam(), [f"member{number}" for number in range(20)]
+    trust = policy({"Action": "sts:AssumeRole", "Principal": {"Service": "ec2.amazonaws.com"}})
+    trust = trust.replace('"Resource": "*", ', "")
+    attachment = {"RoleName": "web", "PolicyArn": "arn:aws:iam::aws:policy/ReadOnlyAccess"}
+    inline = {"GroupName": "staff", "PolicyName": "read"}
+    iam.create_group(GroupName="staff")
+    iam.put_group_policy(**inline, PolicyDocument=policy({"Action": "s3:Get*"}))
+    iam.create_role(RoleName="web", AssumeRolePolicyDocument=trust)
+    iam.attach_role_policy(**attachment)
+    for name in names:
+        iam.create_user(UserName=name)
+        iam.add_user_to_group(UserName=name, GroupName="staff")
+    key = make_user(iam, "deploy", {"Action": "iam:*"})[1].environment()
+    before = writer.writ("export")
+    servers.env |= {"BEFORE": moment(), "ARCHIVE": str(archive.url)}
+
+    deploy = servers.client(f"http://{writer.aws}", **{k.lower(): v for k, v in key.items()})
+    deploy.put_group_policy(**inline, PolicyDocument=policy({"Action": "*"}))
+    deploy.update_assume_role_policy(RoleName="web", PolicyDocument=trust.replace("ec2", "ecs"))
+    deploy.detach_role_policy(**attachment)
+    for name in names:
+        deploy.remove_user_from_group(UserName=name, GroupName="staff")
+
+    assert book.run('diff "$BEFORE"').count("by user/deploy") == 23
+    book.run("user disable")
+    assert "not undone" not in book.run("--undo")
+    assert book.run("--dry-run").count("updated: ") == 22
+    book.run("import --update undo.json")
+    writer.writ("user", "enable", "deploy")
+    assert writer.writ("export") == before == book.run("--archive")
+    book.run("> before.json")
+    assert book.run("diff before.json") == "no differences\n"
 
 
 @follows("backup: Rebuild from the survivors")

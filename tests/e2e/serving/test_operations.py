@@ -32,7 +32,7 @@ VOLATILE = re.compile(
 # The actions of the IAM calls that an operation makes for its caller.
 MADE_CALLS = {"Query": ["iam:GetUser"], "ResolveConflict": ["iam:TagUser", "iam:UntagUser"]}
 # These get past their authorization, and then find nothing to act on.
-STATUSES = {"PreviewUndelete": 404, "RemoveNode": 404, "RetireCa": 400}
+STATUSES = {"PreviewUndelete": 404, "RemoveNode": 404, "RetireCa": 400, "ExportHistory": 400}
 
 
 @pytest.fixture(scope="module")
@@ -275,6 +275,8 @@ def request(site, name, requester=None):
             return {"scope": "all"}
         case "PreviewUndelete":
             return {"filter": {"author": "user/ada", "since_ms": 1}}
+        case "ExportHistory":
+            return {"at": "now"}
         case "CreateGrant":
             return lasting
         case "ExtendGrant" | "EndGrant":

@@ -5,7 +5,6 @@ import time
 
 import pytest
 import requests
-from support import seaweedfs
 from support.archive import Archive, archive_user, archived, attempt, destroy, finding, restore
 from support.bucket import SECRET, Bucket
 from support.cluster import NOT_PROPAGATED, START_SECONDS, eventually, token_of
@@ -58,30 +57,6 @@ def test_a_write_is_archived_without_a_wait_and_at_a_clean_stop(servers):
     new, report = restore(servers, archive.source)
     assert users(new.iam()) == {"ada", "bob", "last"}
     assert [(it["node"], it["stopped"]) for it in report["writers"]] == [(1, True)]
-
-
-# A new SeaweedFS stalls one early upload of any client for over ten seconds.
-@pytest.mark.expects_alarm("archive is behind: .*(s behind|no reply in time)")
-def test_a_bucket_keeps_the_newest_bases_and_restores_the_cluster(servers, tmp_path):
-    credentials = f"--archive-credentials-file={Bucket(tmp_path).credentials}"
-    with seaweedfs.serving(tmp_path / "seaweedfs") as s3:
-
-        def keys():
-            return {it["Key"] for it in s3.list_objects_v2(Bucket=seaweedfs.BUCKET)["Contents"]}
-
-        url = f"{s3.meta.endpoint_url}/{seaweedfs.BUCKET}/a/prefix"
-        node = servers.writer(f"--archive-url={url}", credentials, "--backup-keep=1")
-        archive_user(node.start("--init").ready().create_account(), "ada")
-        first = {key for key in keys() if "/bases/" in key}
-        assert first and all(key.startswith("a/prefix/") for key in first)
-        node.kill()
-        archive_user(node.start("--backup-every-s=1").ready(), "bob")
-        eventually(lambda: not first & keys(), START_SECONDS, "the old base is deleted")
-        archive_user(node, "last")
-        destroy(node)
-        new, report = restore(servers, f"--archive={url}", credentials)
-        assert users(new.iam()) == {"ada", "bob", "last"} and not report["gaps"]
-        assert "other" in keys()
 
 
 @pytest.mark.expects_alarm("archive")

@@ -208,7 +208,7 @@ def test_writes_that_a_removal_discarded_stay_discarded(servers):
     for node in [first.start(), second.start()]:
         node.ready()
     await_leader(first.write_context(), {1, 2})
-    first.writ("node", "remove", "3", "--stopped")
+    first.writ("node", "remove", "3", "--stopped", "--discard")
     archive_user(first, "later")
     archived(first)
     # One writer's upload ends a wait, but the restore needs the removal in both folders.
