@@ -202,6 +202,13 @@ def test_only_writers_get_the_archive_and_its_files():
     assert objects["NetworkPolicy/writ"]["spec"]["policyTypes"] == ["Ingress"]
 
 
+def test_a_service_account_can_replace_the_secret_of_a_bucket():
+    urls = "archive.url=https://s3.example.com/a,auditDelivery.url=https://s3.example.com/b"
+    writer = render(f"--set serviceAccount.create=true,{urls}")["StatefulSet/writ-writer"]
+    assert {"WRIT_ARCHIVE_URL", "WRIT_AUDIT_DELIVERY_URL"} <= set(environment(writer))
+    assert not re.search("credentials|CREDENTIALS", str(writer))
+
+
 def test_a_claim_alone_turns_the_archive_on():
     writer = render("--set archive.existingClaim=own")["StatefulSet/writ-writer"]
     volume = volume_of(writer, Path(environment(writer)["WRIT_ARCHIVE_URL"]))

@@ -77,7 +77,8 @@ archive:
   # An S3-compatible bucket: https://HOST/BUCKET/PREFIX
   url: ""
   region: us-east-1
-  # A Secret that holds an AWS credentials file under `key`. Only writers mount it.
+  # A Secret that holds an AWS credentials file under `key`. Only writers mount it. Leave it
+  # empty if their service account has a role for the bucket.
   existingSecret: ""
   key: credentials
   # For a private CA: the key in that Secret with its PEM certificates.
@@ -90,7 +91,7 @@ auditDelivery:
   # https://HOST/BUCKET/PREFIX
   url: ""
   region: us-east-1
-  # A Secret that holds an AWS credentials file under `key`.
+  # A Secret that holds an AWS credentials file under `key`, unless the service accounts have a role.
   existingSecret: ""
   key: credentials
 

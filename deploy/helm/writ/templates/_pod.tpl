@@ -120,10 +120,10 @@ spec:
         {{- if $values.tls.existingSecret }}
         - {name: tls, mountPath: /etc/writ/tls, readOnly: true}
         {{- end }}
-        {{- if ($values.auditDelivery).url }}
+        {{- if and ($values.auditDelivery).url $values.auditDelivery.existingSecret }}
         - {name: audit-delivery, mountPath: /etc/writ/audit-delivery, readOnly: true}
         {{- end }}
-        {{- if $archive.url }}
+        {{- if and $archive.url $archive.existingSecret }}
         - {name: archive, mountPath: /etc/writ/archive, readOnly: true}
         {{- else if $archive.existingClaim }}
         - {name: archive, mountPath: /var/backups/writ}
@@ -155,14 +155,14 @@ spec:
     - name: tls
       secret: {secretName: {{ quote . }}, defaultMode: 0440}
     {{- end }}
-    {{- if ($values.auditDelivery).url }}
+    {{- if and ($values.auditDelivery).url $values.auditDelivery.existingSecret }}
     - name: audit-delivery
       secret:
         secretName: {{ $values.auditDelivery.existingSecret | quote }}
         items: [{key: {{ $values.auditDelivery.key | default "credentials" | quote }}, path: credentials}]
         defaultMode: 0440
     {{- end }}
-    {{- if $archive.url }}
+    {{- if and $archive.url $archive.existingSecret }}
     - name: archive
       secret:
         secretName: {{ $archive.existingSecret | quote }}
@@ -199,7 +199,9 @@ WRIT_PROFILE_ACCOUNTS: {{ join "," $values.profile.accounts | quote }}
 {{- if ($values.archive).url }}
 WRIT_ARCHIVE_URL: {{ quote $values.archive.url }}
 WRIT_ARCHIVE_REGION: {{ quote $values.archive.region }}
+{{- if $values.archive.existingSecret }}
 WRIT_ARCHIVE_CREDENTIALS_FILE: /etc/writ/archive/credentials
+{{- end }}
 {{- if $values.archive.caKey }}
 WRIT_ARCHIVE_CA_FILE: /etc/writ/archive/ca.pem
 {{- end }}
@@ -218,6 +220,8 @@ WRIT_HEALTH_DRAIN_MS: "{{ mul . 1000 }}"
 {{- if ($values.auditDelivery).url }}
 WRIT_AUDIT_DELIVERY_URL: {{ quote $values.auditDelivery.url }}
 WRIT_AUDIT_DELIVERY_REGION: {{ quote $values.auditDelivery.region }}
+{{- if $values.auditDelivery.existingSecret }}
 WRIT_AUDIT_DELIVERY_CREDENTIALS_FILE: /etc/writ/audit-delivery/credentials
+{{- end }}
 {{- end }}
 {{- end }}

@@ -44,16 +44,21 @@
 {{- if and .Values.kek.command .Values.kek.existingSecret -}}
 {{- fail "set only one of kek.command and kek.existingSecret" -}}
 {{- end -}}
+{{- /* A service account can bring a role for a bucket, and a variable any other credentials. */ -}}
+{{- $hasRole := or (.Values.serviceAccount).create .Values.extraEnv -}}
 {{- with .Values.archive -}}
 {{- if and .url .existingClaim -}}
 {{- fail "set only one of archive.url and archive.existingClaim" -}}
 {{- end -}}
-{{- if and .url (not .existingSecret) (int $.Values.writers.count) -}}
-{{- fail "archive.url needs archive.existingSecret" -}}
+{{- if and .url (not (or .existingSecret $hasRole $.Values.writers.serviceAccountName $.Values.writers.extraEnv)) (int $.Values.writers.count) -}}
+{{- fail "archive.url needs archive.existingSecret, or a service account with a role for the bucket" -}}
+{{- end -}}
+{{- if and .url .caKey (not .existingSecret) (int $.Values.writers.count) -}}
+{{- fail "archive.caKey needs archive.existingSecret" -}}
 {{- end -}}
 {{- end -}}
-{{- if and (.Values.auditDelivery).url (not .Values.auditDelivery.existingSecret) -}}
-{{- fail "auditDelivery.url needs auditDelivery.existingSecret" -}}
+{{- if and (.Values.auditDelivery).url (not (or .Values.auditDelivery.existingSecret $hasRole .Values.writers.serviceAccountName .Values.replicas.serviceAccountName)) -}}
+{{- fail "auditDelivery.url needs auditDelivery.existingSecret, or a service account with a role for the bucket" -}}
 {{- end -}}
 
 {{- $labels := set (include "writ.labels" . | fromYaml) "app.kubernetes.io/component" "" -}}
