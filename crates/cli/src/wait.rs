@@ -7,6 +7,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
+    error::Error as _,
     fmt::Write as _,
     sync::{Mutex, PoisonError},
     time::Duration,
@@ -116,8 +117,13 @@ async fn everything(
         };
         let outcome = match reply {
             Ok(outcome) => outcome,
-            // What the first one refuses is the caller's fault, unless it answers nobody.
-            Err(Error::Refused(why)) if is_unavailable(&why) || !unasked.answered.is_empty() => {
+            // A refusal by the first writer is the caller's fault. A status with a source is no
+            // refusal: the connection broke.
+            Err(Error::Refused(why))
+                if is_unavailable(&why)
+                    || why.source().is_some()
+                    || !unasked.answered.is_empty() =>
+            {
                 failures.push(Error::Unreachable(format!("{address}: {}", why.message())));
                 continue;
             }
