@@ -160,7 +160,12 @@ def test_sighup_reloads_the_log_filter_and_survives_a_wrong_file(servers):
 
 
 def test_the_nodes_of_writ_dev_end_with_their_terminal(tmp_path):
-    process, described = start_dev(tmp_path, free_base_port())
+    # Under `nohup`, the tests' children would inherit that the signal is ignored.
+    inherited = signal.signal(signal.SIGHUP, signal.SIG_DFL)
+    try:
+        process, described = start_dev(tmp_path, free_base_port())
+    finally:
+        signal.signal(signal.SIGHUP, inherited)
     try:
         # A closed terminal signals its whole process group.
         for pid in process.pid, *(node["pid"] for node in described["nodes"]):
