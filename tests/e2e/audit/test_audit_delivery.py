@@ -85,7 +85,8 @@ def test_uploads_verify_the_servers_certificate(servers, tmp_path):
 def test_bad_settings_stop_the_node_before_it_creates_its_directory(servers, tmp_path):
     url, credentials = Bucket(tmp_path).flags
     for flags, cause in [
-        ([url], "set both"),
+        ([url], "has no credentials"),
+            ([credentials], "needs `audit_delivery.url`"),
         ([url.replace("//", "//user:hidden@"), credentials], "without a user"),
         ([url.replace("http", "s3"), credentials], "http or https"),
         ([url, f"{credentials}.missing"], "No such file"),

@@ -16,7 +16,8 @@ def faults(cluster) -> set[tuple]:
     done = cluster.writ("doctor", "-o", "json", "--endpoint", cluster.grpc(1))
     report = json.loads(done.stdout)
     assert done.returncode == (1 if report["status"] == "problem" else 0)
-    assert {item["check"] for item in report["findings"]} == set(CHECKS)
+    # `audit` has a line only if a writer reports a backup.
+    assert {item["check"] for item in report["findings"]} - {"audit"} == set(CHECKS)
     found = [item for item in report["findings"] if item["status"] != "ok"]
     assert all(item["action"] for item in found)
     found = {(item["check"], item["status"], item["node"]) for item in found}
@@ -25,11 +26,12 @@ def faults(cluster) -> set[tuple]:
 
 def test_a_healthy_cluster_passes(cluster, tmp_path):
     assert cluster.writ("backup", "create", tmp_path / "backup").returncode == 0
-    warning = {("profile", "warning", None)}
-    eventually(lambda: faults(cluster) == warning, NOTICE_SECONDS, "only the profile's warning")
+    undelivered = {("audit", "warning", None)}
+    warnings = undelivered | {("profile", "warning", None)}
+    eventually(lambda: faults(cluster) == warnings, NOTICE_SECONDS, "only the two warnings")
     assert cluster.metric(1, "writ_profile_missing") == 1
     assert cluster.writ("profile", "set", "production").returncode == 0
-    eventually(lambda: not faults(cluster), NOTICE_SECONDS, "no faults")
+    eventually(lambda: faults(cluster) == undelivered, NOTICE_SECONDS, "only that warning")
     assert cluster.metric(1, "writ_profile_missing") == 0
     assert [cluster.metric(n, "writ_writers_heard") for n in cluster.numbers()] == [3, 3, 3, 0]
     table = cluster.writ("doctor").stdout

@@ -162,7 +162,7 @@ def test_changes_of_identities(writ, cluster, tmp_path):
     assert writ.lists("service list", "services")[0]["name"] == "shop"
     file.write_text(cluster.writ("export").stdout)
     assert writ.reads("import", file, "--dry-run")["entities"]
-    assert writ("diff", file)["entities"] == []
+    assert writ.reads("diff", file)["entities"] == []
     assert writ("import", file, "--parse-only")["entity_count"] > 0
     assert writ("account create", "999999999999")["secret_access_key"]
     assert writ("account list")["accounts"]

@@ -39,7 +39,7 @@ REFUSED = {
     "Reads": "Query",
     "Sequencer": "Forward",
     "ServiceCatalog": "PutService DeleteService GetService ListServices",
-    "Transfer": "ImportEntities ExportEntities",
+    "Transfer": "ImportEntities ExportEntities ExportHistory",
     "Renewal": "DescribeCertificate",
 }
 _GRANT = {"subject": {"user": "any", "member_of": "any"}}

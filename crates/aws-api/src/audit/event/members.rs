@@ -12,7 +12,7 @@ use super::object::Json;
 /// Whether an action changes nothing that others see. AWS's records have sessions so as well.
 pub(super) fn is_read(action: &str) -> bool {
     let reads = ["Get", "List", "Simulate", "Generate", "Decode", "Describe", "Lookup", "Download"];
-    let analyses = ["ValidatePolicy", "CheckAccess", "CheckNo", "PreviewUndelete"];
+    let analyses = ["ValidatePolicy", "CheckAccess", "CheckNo", "PreviewUndelete", "ExportHistory"];
     reads.iter().chain(&analyses).any(|verb| action.starts_with(verb))
         || action.starts_with("AssumeRole")
 }
