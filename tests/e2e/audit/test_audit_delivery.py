@@ -86,7 +86,7 @@ def test_bad_settings_stop_the_node_before_it_creates_its_directory(servers, tmp
     url, credentials = Bucket(tmp_path).flags
     for flags, cause in [
         ([url], "has no credentials"),
-            ([credentials], "needs `audit_delivery.url`"),
+        ([credentials], "needs `audit_delivery.url`"),
         ([url.replace("//", "//user:hidden@"), credentials], "without a user"),
         ([url.replace("http", "s3"), credentials], "http or https"),
         ([url, f"{credentials}.missing"], "No such file"),
