@@ -24,7 +24,7 @@ const TABLE: &[(&str, May)] = &[
     ("policy", May::Use(&["model"])),
     ("wire", May::Use(&["crdt", "model"])),
     ("identity", May::Use(&["crdt", "model", "policy", "wire"])),
-    ("gateways", May::Use(&[])),
+    ("gateways", May::Use(&["model"])),
     ("scim", May::Use(&["model"])),
     ("replication", May::Use(&["crdt"])),
     ("node", May::Use(&["crdt", "identity", "model", "policy", "replication", "wire"])),
