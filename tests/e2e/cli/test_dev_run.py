@@ -12,12 +12,14 @@ from pathlib import Path
 
 import pytest
 from support.cluster import ROOT, START_SECONDS, binary, eventually
+from support.scripted_node import ScriptedNode
 from support.terraform import Terraform
 
 NAIVE = sys.executable, Path(__file__).parent / "scripts" / "naive.py"
 GUIDE = (ROOT / "docs/integrate/testing.md").read_text()
-# No load on the machine can outlast this lag.
-SLOW = "--lag=1h"
+ROTATE = sys.executable, Path(__file__).parent / "scripts" / "rotate.py"
+# The seconds between two calls. The longer pause outlasts a timed lag of 5 s.
+PAUSES = ["0", pytest.param("10", marks=pytest.mark.soak("WRIT_PAUSES"))]
 
 
 @pytest.fixture
@@ -48,10 +50,11 @@ def run(scratch, tmp_path):
 
 
 @pytest.mark.parametrize("_", range(int(os.environ.get("WRIT_RUNS", "1"))))
-def test_a_naive_script_gets_four_errors_and_their_remedy(run, tmp_path, _):
-    lag = [] if "WRIT_RUNS" in os.environ else [SLOW]
+@pytest.mark.parametrize("pause", PAUSES)
+def test_a_naive_script_gets_four_errors_and_their_remedy(run, tmp_path, monkeypatch, pause, _):
+    monkeypatch.setenv("PAUSE", pause)
     errors = ["InvalidClientTokenId", "AccessDenied", "AccessDenied", "MalformedPolicyDocument"]
-    assert run(*lag, "--fail-on=stale-error", *NAIVE, status=3).stdout.split() == errors
+    assert run("--fail-on=stale-error", *NAIVE, status=3).stdout.split() == errors
     found = stale_answers(tmp_path)
     assert [it["answer"] for it in found] == errors
     assert [(it["call"]["action"], it["missed_write"]["action"]) for it in found] == [
@@ -62,17 +65,71 @@ def test_a_naive_script_gets_four_errors_and_their_remedy(run, tmp_path, _):
     ]
     assert (tmp_path / "out/timeline.html").read_text().count("<a class='stale'") == 4
     [prefix] = {it["remedy"]["prefix"] for it in found}
-    assert run(*lag, "--fail-on=any", *NAIVE, prefix).stdout.split() == ["ok"] * 4
+    assert run("--fail-on=any", *NAIVE, prefix).stdout.split() == ["ok"] * 4
     assert stale_answers(tmp_path) == []
 
 
+@pytest.mark.parametrize("pause", PAUSES)
+def test_a_script_that_polls_passes_and_its_racy_version_fails(run, tmp_path, monkeypatch, pause):
+    monkeypatch.setenv("PAUSE", pause)
+    done = run("--fail-on=any", *ROTATE, "polls")
+    assert done.stdout.split() == ["success", "InvalidClientTokenId"]
+    assert "went to calls that polled" in done.stderr and "on AWS" not in done.stderr
+    done = run("--fail-on=stale-allow", *ROTATE, status=3)
+    assert done.stdout.split() == ["InvalidClientTokenId", "success"]
+    assert [it["remedy"]["on_aws"] for it in stale_answers(tmp_path)] == [
+        "after UpdateAccessKey, repeat GetCallerIdentity until it fails with InvalidClientTokenId",
+        "repeat GetCallerIdentity while it fails with InvalidClientTokenId",
+    ]
+
+
+def test_a_report_says_that_a_timed_lag_ran_out(run, monkeypatch):
+    monkeypatch.setenv("PAUSE", "0.5")
+    assert "the lag ran out before " in run("--lag=1ms", *ROTATE).stderr
+
+
+def test_one_command_tries_every_route(run, tmp_path):
+    script = (
+        "import boto3; iam = boto3.client('iam'); iam.create_user(UserName='a'); iam.list_users()"
+    )
+    command = "--fail-on=any", sys.executable, "-c", script
+    assert "not tried: the routes stale and failover" in run(*command).stderr
+    statuses = re.findall(
+        r"route (\w+): exit status (\d)", run("--all-routes", *command, status=3).stderr
+    )
+    assert statuses == [("aws", "0"), ("stale", "3"), ("failover", "3")]
+    assert {it.parent.name for it in tmp_path.glob("out/*/report.json")} == set(dict(statuses))
+
+
+def test_another_service_gets_its_own_endpoint_or_an_error_that_names_it(run, monkeypatch):
+    script = """if True:
+        import boto3, botocore.exceptions
+        for service, call in dict(s3="list_buckets", ec2="describe_vpcs", sns="list_topics",
+                                  secretsmanager="list_secrets", eks="list_clusters").items():
+            try:
+                getattr(boto3.client(service), call)()
+            except botocore.exceptions.ClientError as error:
+                print(error.response["Error"]["Code"], error.response["Error"]["Message"])
+    """
+    with ScriptedNode(lambda _: (200, b"<ListAllMyBucketsResult/>")) as mock:
+        monkeypatch.setenv("AWS_ENDPOINT_URL_S3", mock.url)
+        lines = run(sys.executable, "-c", script).stdout.splitlines()
+    assert len(mock.requests) == 1
+    found = [
+        re.fullmatch(r"UnsupportedService .* set AWS_ENDPOINT_URL_(\w+) .*", it)[1] for it in lines
+    ]
+    assert found == ["EC2", "SNS", "SECRETS_MANAGER", "EKS"]
+
+
 def test_the_guide_takes_a_script_from_flaky_to_correct(run, tmp_path):
-    flaky, remedy, _ = blocks("python")
+    flaky, remedy, poll, _ = blocks("python")
     first, second, _ = (shlex.split(text)[3:] for text in blocks("sh"))
     (tmp_path / "onboard.py").write_text(flaky)
-    assert blocks("text")[0] in re.sub(r"\d+ ms", "85 ms", run(SLOW, *first, status=1).stderr)
+    assert blocks("text")[0] in re.sub(r"\d+ ms", "85 ms", run(*first, status=1).stderr)
     (tmp_path / "onboard.py").write_text(re.sub("iam = .*", remedy, flaky))
-    assert run(SLOW, *second).stdout == "arn:aws:iam::123456789012:user/ada\n"
+    assert run(*second).stdout == "arn:aws:iam::123456789012:user/ada\n"
+    (tmp_path / "onboard.py").write_text(re.sub("print.*", poll, flaky))
+    assert run(*second).stdout == "arn:aws:iam::123456789012:user/ada\n"
 
 
 def test_the_report_names_the_read_that_made_opentofu_forget_an_attachment(run, tmp_path):
@@ -99,7 +156,7 @@ def test_a_route_chooses_the_nodes(run, tmp_path, route, nodes):
                       iam.list_users(PathPrefix="/<i>/")]:
             print(reply["ResponseMetadata"]["HTTPHeaders"]["x-writ-dev-node"], end="")
     """
-    assert run(SLOW, f"--route={route}", sys.executable, "-c", script).stdout == nodes
+    assert run(f"--route={route}", sys.executable, "-c", script).stdout == nodes
     missed = [it["missed_write"]["subject"] for it in stale_answers(tmp_path)]
     assert missed == ([] if route == "aws" else ["UserName=b"])
     assert "<i>" not in (tmp_path / "out/timeline.html").read_text()
@@ -107,7 +164,7 @@ def test_a_route_chooses_the_nodes(run, tmp_path, route, nodes):
 
 def test_the_key_of_a_new_account_lags_too(run, tmp_path):
     script = "export $(writ account create 222222222222 | grep ^AWS); ! aws sts get-caller-identity"
-    run(SLOW, "sh", "-c", script)
+    run("sh", "-c", script)
     assert [it["missed_write"]["action"] for it in stale_answers(tmp_path)] == ["CreateAccount"]
 
 

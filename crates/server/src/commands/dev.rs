@@ -68,9 +68,12 @@ pub struct DevArguments {
 #[derive(Clone, Debug, Args)]
 struct ClusterArguments {
     /// Delay each change by this long, such as `5s`, before other nodes get it. Clients get one
-    /// endpoint in front of all nodes. `writ dev run` uses 5s by default.
+    /// endpoint in front of all nodes. Without it, `writ dev run` delays a change until the
+    /// command waits or polls for it.
     #[arg(long, value_name = "DURATION", value_parser = parse_lag)]
     lag: Option<Duration>,
+    #[arg(skip)]
+    has_endless_lag: bool,
     /// The rule by which that endpoint chooses a node for each call. The default is `aws`.
     #[arg(long)]
     route: Option<Route>,

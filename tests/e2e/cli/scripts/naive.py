@@ -1,8 +1,12 @@
-"""Uses four changes at once, and prints each call's error code. The argument is a path prefix."""
+"""Uses four changes at once, and prints each call's error code. The argument is a path prefix.
+
+PAUSE has the seconds before each such use.
+"""
 
 import json
 import os
 import sys
+import time
 
 import boto3
 from botocore.exceptions import ClientError
@@ -26,6 +30,7 @@ def create_role(name, trusted):
 
 
 def attempt(call, *arguments, **parameters):
+    time.sleep(float(os.environ["PAUSE"]))
     try:
         call(*arguments, **parameters)
         print("ok")

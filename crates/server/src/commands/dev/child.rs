@@ -12,6 +12,7 @@ use std::{
     time::Duration,
 };
 
+use clap::{Args as _, FromArgMatches as _};
 use model::Secret;
 use rustix::process::{Pid, Signal, kill_process};
 use tokio::{
@@ -24,7 +25,11 @@ use super::{
     layout::{Layout, REGION},
     switch,
 };
-use crate::{commands::health::ask, config::Role, engine::gate::Faults};
+use crate::{
+    commands::health::ask,
+    config::{Flags, Role},
+    engine::gate::Faults,
+};
 
 const POLL: Duration = Duration::from_millis(10);
 /// How long nodes may take to stop before they are killed.
@@ -58,6 +63,13 @@ pub(super) struct Child {
 pub(super) fn ignored_variables() -> impl Iterator<Item = String> {
     let names = std::env::vars_os().filter_map(|(name, _)| name.into_string().ok());
     names.filter(|name| PER_NODE.iter().any(|prefix| name.starts_with(prefix)))
+}
+
+/// Returns the settings in this process's variables, which the nodes inherit.
+pub(super) fn inherited_flags() -> Flags {
+    let variables = Flags::augment_args(clap::Command::new("writ")).try_get_matches_from(["writ"]);
+    // No node starts with a variable that is invalid.
+    variables.and_then(|matches| Flags::from_arg_matches(&matches)).unwrap_or_default()
 }
 
 /// Starts a node.

@@ -3,6 +3,7 @@
 //! **Invariants.** Every answer comes from a real node. An endpoint sends each call once, with its
 //! own `Host` and path, which the signature covers.
 
+pub(super) mod other_services;
 mod route;
 
 use std::{io, sync::Arc};
@@ -18,7 +19,7 @@ use rpc::bodies::Bodies;
 use tokio::net::{TcpListener, TcpStream};
 
 pub(super) use self::route::Route;
-use self::route::Router;
+use self::{other_services::OtherService, route::Router};
 use super::{
     DevError, Place,
     layout::WATCHED,
@@ -103,6 +104,10 @@ impl Handler for Endpoint {
         let (parts, body) = request.into_parts();
         let answer = async {
             let held = self.bodies.read(client.address.ip(), body).await;
+            if let Some(service) = OtherService::of(&parts) {
+                self.observer.as_ref().inspect(|observer| observer.note(service.advice()));
+                return Ok(service.refusal(&parts));
+            }
             let held = held.map_err(|error| body_error(error, self.bodies.limits()))?;
             // As at a node, the call goes on if the client hangs up.
             let passed = detached(self.clone().pass(client, parts.clone(), held.bytes.clone()));
@@ -120,12 +125,18 @@ impl Endpoint {
         body: Bytes,
     ) -> Result<Response<Full<Bytes>>, ApiError> {
         let call = Call::read(&client, &parts, &body);
+        if let Some(observer) = &self.observer {
+            observer.await_poll(&call).await;
+        }
         let place = if self.only.is_some() { self.only } else { self.router.choose(&call).await };
         let place =
             place.ok_or_else(|| ApiError::service_unavailable("every node is down or starting"))?;
         let mut state = self.nodes.state.subscribe();
         drop(state.wait_for(|state| !state.paused.contains(&place.number)).await);
         let class = call.class;
+        if class == Class::Other {
+            self.nodes.start_timing(&[place]).await;
+        }
         let watched = match self.observer.as_ref().filter(|_| class != Class::Other) {
             Some(observer) => Some(observer.begin(call, place).await),
             None => None,

@@ -107,6 +107,25 @@ impl Nodes {
         self.ask_all::<()>(self.layout.places(), &Order::Apply(self.faults())).await.map(drop)
     }
 
+    /// Ends the lag of these transactions at every node, and waits for that unless a fault could
+    /// keep them away.
+    pub(super) async fn deliver(&self, target: &VersionVector) -> Result<(), Error> {
+        let (places, target) = (self.layout.places(), Vector::from(target));
+        let reachable = self.select(|state, place| !state.faults.is_held && state.is_linked(place));
+        let order =
+            if reachable == places { Order::Reach(target) } else { Order::Expedite(target) };
+        self.ask_all::<()>(places, &order).await.map(drop)
+    }
+
+    /// Lets an endless lag run out at these nodes, for the transactions so far.
+    pub(super) async fn start_timing(&self, places: &[Place]) {
+        if self.faults().is_endless
+            && let Err(error) = self.ask_all::<()>(places, &Order::StartTiming).await
+        {
+            tracing::warn!(%error, "a node keeps its changes back");
+        }
+    }
+
     /// Waits until each of `targets` has all transactions that any of `sources` has.
     pub(super) async fn catch_up(&self, targets: &[Place], sources: &[Place]) -> Result<(), Error> {
         let mut all = VersionVector::new();

@@ -66,6 +66,15 @@ pub enum Command {
     Start(OneNode),
     /// Create an empty account at every node, and print its root key.
     Account(Target),
+    /// Name the calls that follow, such as those of one test, in the report of `writ dev run`.
+    #[non_exhaustive]
+    Mark {
+        /// The name.
+        name: String,
+        /// The cluster.
+        #[command(flatten)]
+        target: Target,
+    },
     /// Print the stale answers so far. Use it in the command of `writ dev run`.
     #[non_exhaustive]
     Report {
@@ -150,6 +159,7 @@ pub async fn run(command: Command) -> Result<String, Error> {
         Command::Pause(OneNode { node, target }) => (Change::Pause(node), target),
         Command::Start(OneNode { node, target }) => (Change::Start(node), target),
         Command::Account(target) => (Change::NewAccount, target),
+        Command::Mark { name, target } => return send(Order::Mark(name), target).await,
         Command::Report { account_id, target } => {
             return send(Order::Report(account_id.map(|id| id.to_string())), target).await;
         }

@@ -30,6 +30,8 @@ use super::{
 };
 use crate::{config::Role, engine::gate::Faults, runtime::random};
 
+const NO_OBSERVER: &str = "only `writ dev run` compares answers";
+
 #[derive(Deserialize, Serialize)]
 pub(super) enum Order {
     /// Returns a [`Shown`].
@@ -38,6 +40,10 @@ pub(super) enum Order {
     Report(Option<String>),
     /// A wait needs these transactions at the nodes with these ids.
     Expedite(BTreeSet<u32>, Vector),
+    /// A wait needs all transactions so far at every node.
+    StartTiming,
+    /// Names the calls from now on. Returns a [`Shown`].
+    Mark(String),
 }
 
 #[derive(Clone, Copy, Deserialize, Serialize)]
@@ -98,7 +104,10 @@ impl Supervisor {
         let ids = layout.places().iter().map(|place| Ok(layout.home(place)?.node));
         let ids = ids.collect::<Result<_, DevError>>()?;
         let lag_ms = arguments.lag.unwrap_or_default().as_millis().try_into().unwrap_or(u64::MAX);
-        let applied = self.nodes.apply(|state| (state.ids, state.faults.lag_ms) = (ids, lag_ms));
+        let applied = self.nodes.apply(|state| {
+            (state.ids, state.faults.lag_ms) = (ids, lag_ms);
+            state.faults.is_endless = arguments.has_endless_lag;
+        });
         let doing = "cannot set the lag";
         applied.await.map_err(|error| DevError::Refused { doing, why: error.to_string() })?;
         Ok(account)
@@ -162,10 +171,17 @@ impl Supervisor {
                 let order = switch::Order::Expedite(target);
                 return reply(self.nodes.ask_all::<()>(&places, &order).await.map(drop));
             }
+            Order::StartTiming => {
+                self.nodes.start_timing(self.nodes.layout.places()).await;
+                return Ok(Vec::new());
+            }
+            Order::Mark(name) => {
+                self.observer.as_ref().ok_or(NO_OBSERVER)?.mark(&name).await;
+                Ok((String::new(), json!({ "status": "marked" })))
+            }
             Order::Change(change) => self.change(change).await,
             Order::Report(account) => {
-                let missing = "only `writ dev run` compares answers";
-                let mut report = self.observer.as_ref().ok_or(missing)?.report().await?;
+                let mut report = self.observer.as_ref().ok_or(NO_OBSERVER)?.report().await?;
                 account.iter().for_each(|account| report.keep_account(account));
                 Ok((report.to_string(), json!(report)))
             }
@@ -179,6 +195,8 @@ impl Supervisor {
         let of_node = |node: u32, status: &str, text: &str| {
             (format!("node {node} {text}\n"), json!({ "node": node, "status": status }))
         };
+        // Without a hold, a release only delivers the delayed changes.
+        let is_fault = !matches!(change, Change::Release) || nodes.faults().is_held;
         let shown = match change {
             Change::NewAccount => return self.new_account().await,
             Change::Cut(node) => {
@@ -220,7 +238,7 @@ impl Supervisor {
         };
         self.note_ends(&mut processes);
         if let Some(observer) = &self.observer {
-            observer.note_fault(shown.0.trim_end());
+            observer.note_command(shown.0.trim_end(), is_fault);
         }
         Ok(shown)
     }

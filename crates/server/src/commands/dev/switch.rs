@@ -33,7 +33,7 @@ use crate::{
     },
     authn::sigv4::from_secret,
     cluster::Cluster,
-    engine::gate::{Faults, Gate},
+    engine::gate::{Faults, Gate, Need},
     runtime::{clock, shutdown::Stop},
     service::call::with_ctx,
 };
@@ -57,16 +57,27 @@ pub(super) enum Order {
     Expedite(Vector),
     /// Also waits until they are visible.
     Reach(Vector),
+    /// Lets an endless lag run out for the transactions so far.
+    StartTiming,
     /// Waits until Raft has brought this account.
     AwaitAccount(u64),
     /// Returns the node's [`Vector`].
     Position,
-    /// Returns the node's [`Vector`] and its encoded control state.
+    /// Returns a [`NodeState`].
     State,
     /// Returns the next durable records of the log.
     Log { from_lsn: u64 },
     /// Returns the error code that an encoded AWS call would get, without making the call.
     Try(Vec<u8>),
+}
+
+#[derive(Deserialize, Serialize)]
+pub(super) struct NodeState {
+    pub(super) vector: Vector,
+    /// The encoded control state.
+    pub(super) control: Vec<u8>,
+    /// The transactions for which a client has waited, and those whose lag has run out.
+    pub(super) passed: Option<[Vector; 2]>,
 }
 
 /// A version vector in an order or a reply.
@@ -92,6 +103,12 @@ pub(super) async fn ask<T: DeserializeOwned>(
 ) -> io::Result<Option<T>> {
     let wait = if matches!(order, Order::Reach(_)) { REACH_WITHIN } else { Duration::ZERO };
     socket::ask(node_dir, order, wait + EXCHANGE_WITHIN).await
+}
+
+/// Returns true if `writ dev run` started this process.
+pub(in crate::commands) fn is_temporary() -> bool {
+    let settings = std::env::var(VARIABLE).ok().and_then(|it| serde_json::from_str(&it).ok());
+    settings.is_some_and(|Settings { dies_with_parent, .. }| dies_with_parent)
 }
 
 /// Binds the socket and returns the task that serves it, if `writ dev` started this process.
@@ -133,13 +150,18 @@ async fn obey(cluster: &Cluster, store: &StoreHandle, order: Order) -> Reply {
             reply(core.covers(&target.into(), REACH_WITHIN).await)?;
             reply(core.read(|_| ()).await.map(drop))
         }
+        Order::StartTiming => {
+            core.gate().get().inspect(|gate| gate.start_timing());
+            Ok(Vec::new())
+        }
         Order::AwaitAccount(number) => {
             reply(core.until(|node| node.accounts().0.keys().any(|id| id.number() == number)).await)
         }
         Order::Position => reply(core.read(position).await.map(|(vector, _)| vector)),
         Order::State => {
             let state = core.read(|node| (position(node), node.control().encode())).await;
-            reply(state.map(|(state, _)| state))
+            let passed = core.gate().get().map(|gate| gate.passed().each_ref().map(Vector::from));
+            reply(state.map(|((vector, control), _)| NodeState { vector, control, passed }))
         }
         Order::Log { from_lsn } => {
             let store = store.clone();
@@ -186,11 +208,16 @@ fn try_call(node: &Node, encoded: &[u8]) -> Result<(), ApiError> {
 }
 
 /// Asks `writ dev` to expedite each wait's transactions at the nodes that the wait needs.
-async fn announce_waits(cluster: &Cluster, mut waits: mpsc::Receiver<(Scope, VersionVector)>) {
+async fn announce_waits(cluster: &Cluster, mut waits: mpsc::Receiver<Need>) {
     let directory = cluster.data_dir.parent().unwrap_or(&cluster.data_dir);
-    while let Some((scope, token)) = waits.recv().await {
-        let ids = cluster.core.peek(|node| needed(node, scope)).unwrap_or_default();
-        let order = supervisor::Order::Expedite(ids, Vector::from(&token));
+    while let Some(need) = waits.recv().await {
+        let order = match need {
+            Need::Delivery(scope, token) => {
+                let ids = cluster.core.peek(|node| needed(node, scope)).unwrap_or_default();
+                supervisor::Order::Expedite(ids, Vector::from(&token))
+            }
+            Need::Timing => supervisor::Order::StartTiming,
+        };
         if let Err(error) = socket::ask::<()>(directory, &order, EXCHANGE_WITHIN).await {
             tracing::warn!(%error, "a wait lasts for the whole lag");
         }

@@ -21,11 +21,14 @@ use thiserror::Error;
 use self::process::Signals;
 use super::{
     ClusterArguments, DevArguments, DevError,
+    endpoint::Route,
     layout::Layout,
     stale::{Kind, Report},
     supervisor::Supervisor,
 };
+use crate::config::{Config, Flags};
 
+/// The lag of a change that an unseen client may be polling for.
 const DEFAULT_LAG: Duration = Duration::from_secs(5);
 /// The exit status for `--fail-on`.
 const STALE: u8 = 3;
@@ -38,9 +41,13 @@ pub struct Arguments {
     cluster: ClusterArguments,
     /// Exit with 3 if the command succeeds but got a stale answer of these kinds, or an answer that
     /// could not be compared. The kinds are stale-allow, missed-removal, stale-write, stale-read,
-    /// stale-denial, stale-error and any.
+    /// stale-denial, stale-error and any. The attempts of a call that polls do not count.
     #[arg(long, value_name = "KINDS", value_delimiter = ',', value_parser = parse_kind)]
     fail_on: Vec<Selected>,
+    /// Run the command once for each route, each time on a new cluster. The exit status is the first
+    /// that is not 0, and --report gets a folder for each route.
+    #[arg(long, conflicts_with = "route")]
+    all_routes: bool,
     /// Also write report.json, timeline.html and nodes.log to this directory.
     #[arg(long, value_name = "DIRECTORY")]
     report: Option<PathBuf>,
@@ -82,28 +89,57 @@ impl Error {
 /// Runs the command, prints the report, and returns the exit status.
 #[inline(never)]
 pub fn run(mut arguments: Arguments) -> LocalBoxFuture<'static, Result<u8, Error>> {
-    arguments.cluster.lag.get_or_insert(DEFAULT_LAG);
     Box::pin(async move {
         let mut signals = Signals::catch().map_err(DevError::Process)?;
-        if let Some(directory) = &arguments.report {
-            fs::create_dir_all(directory).map_err(cannot_write(directory))?;
+        let cluster = &mut arguments.cluster;
+        cluster.has_endless_lag = cluster.lag.is_none() && !limits_staleness(cluster);
+        cluster.lag.get_or_insert(DEFAULT_LAG);
+        if !arguments.all_routes {
+            return run_once(&arguments, &mut signals).await;
         }
-        let private = fs::Permissions::from_mode(0o700);
-        let directory = tempfile::Builder::new().prefix("writ-dev-").permissions(private).tempdir();
-        let directory = directory.map_err(cannot_write(&std::env::temp_dir()))?;
-        let (cluster, data_dir) = (arguments.cluster.clone(), directory.path().to_owned());
-        let mut layout =
-            Layout::open(&DevArguments { cluster, data_dir, base_port: 0, relayed: false })?;
-        layout.reserve_ports().map_err(DevError::Process)?;
-        let supervisor = Supervisor::bind(layout, &arguments.cluster).await?;
-        let result = run_in(&supervisor, &arguments, &mut signals).await;
-        supervisor.stop().await;
-        process::kill_descendants(&[]);
-        if matches!(result, Err(Error::Cluster(_))) {
-            show(&fs::read_to_string(supervisor.nodes.layout.log_file()).unwrap_or_default());
+        let mut statuses = Vec::new();
+        for route in Route::value_variants() {
+            let mut own = arguments.clone();
+            own.cluster.route = Some(*route);
+            own.report = own.report.map(|directory| directory.join(route.to_string()));
+            show(&format!("route {route}\n"));
+            let status = run_once(&own, &mut signals).await?;
+            if signals.has_come() {
+                return Ok(status);
+            }
+            show(&format!("route {route}: exit status {status}\n\n"));
+            statuses.push(status);
         }
-        result
+        Ok(statuses.into_iter().find(|status| *status != 0).unwrap_or_default())
     })
+}
+
+/// Returns true if a node would refuse to answer once it has lacked a change for long.
+fn limits_staleness(cluster: &ClusterArguments) -> bool {
+    let flags = Flags { config: cluster.config.clone(), ..super::child::inherited_flags() };
+    Config::load(flags)
+        .is_ok_and(|config| config.checks.lease_ms > 0 || config.checks.max_staleness_ms > 0)
+}
+
+async fn run_once(arguments: &Arguments, signals: &mut Signals) -> Result<u8, Error> {
+    if let Some(directory) = &arguments.report {
+        fs::create_dir_all(directory).map_err(cannot_write(directory))?;
+    }
+    let private = fs::Permissions::from_mode(0o700);
+    let directory = tempfile::Builder::new().prefix("writ-dev-").permissions(private).tempdir();
+    let directory = directory.map_err(cannot_write(&std::env::temp_dir()))?;
+    let (cluster, data_dir) = (arguments.cluster.clone(), directory.path().to_owned());
+    let mut layout =
+        Layout::open(&DevArguments { cluster, data_dir, base_port: 0, relayed: false })?;
+    layout.reserve_ports().map_err(DevError::Process)?;
+    let supervisor = Supervisor::bind(layout, &arguments.cluster).await?;
+    let result = run_in(&supervisor, arguments, signals).await;
+    supervisor.stop().await;
+    process::kill_descendants(&[]);
+    if matches!(result, Err(Error::Cluster(_))) {
+        show(&fs::read_to_string(supervisor.nodes.layout.log_file()).unwrap_or_default());
+    }
+    result
 }
 
 async fn run_in(
@@ -139,6 +175,12 @@ async fn run_in(
     let report =
         report.map_err(|why| DevError::Refused { doing: "no report", why: why.to_owned() })?;
     show(&format!("\n{report}"));
+    if !arguments.all_routes && report.kinds().next().is_none() {
+        let tried = arguments.cluster.route.unwrap_or_default();
+        let others = Route::value_variants().iter().filter(|route| **route != tried);
+        let others = Vec::from_iter(others.map(Route::to_string)).join(" and ");
+        show(&format!("not tried: the routes {others}; --all-routes tries each\n"));
+    }
     if let Some(directory) = &arguments.report {
         save(&report, layout, directory).map_err(cannot_write(directory))?;
     }

@@ -3,9 +3,12 @@
 //! **Invariants.** No choice is random. The router avoids only the nodes that are down, or not
 //! yet ready after a restart.
 
-use std::sync::{
-    Arc,
-    atomic::{AtomicU32, Ordering},
+use std::{
+    fmt,
+    sync::{
+        Arc,
+        atomic::{AtomicU32, Ordering},
+    },
 };
 
 use clap::ValueEnum;
@@ -30,6 +33,12 @@ pub(in crate::commands::dev) enum Route {
     Stale,
     /// The writer changes after each write.
     Failover,
+}
+
+impl fmt::Display for Route {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.to_possible_value().map_or(Ok(()), |value| f.write_str(value.get_name()))
+    }
 }
 
 pub(super) struct Router {

@@ -55,6 +55,8 @@ pub(super) struct Answer {
     outcome: String,
     verdicts: Vec<bool>,
     fields: Vec<(String, String)>,
+    /// The name and the length of each list in the result of an IAM read.
+    lists: Vec<(String, usize)>,
 }
 
 /// Returns true for the errors that refuse a credential or a permission.
@@ -86,7 +88,22 @@ impl Answer {
             fields.retain(|(name, _)| call.class == Class::Sts && PRINCIPAL.contains(&&**name));
         }
         let is_declined = status >= 500 || status == 429 || TRANSIENT.contains(&&*outcome);
-        (!is_declined).then_some(Self { outcome, verdicts, fields })
+        let lists =
+            if call.class == Class::Read && !fields.is_empty() { lists(body) } else { vec![] };
+        (!is_declined).then_some(Self { outcome, verdicts, fields, lists })
+    }
+
+    /// Returns the error's code, unless the call succeeded.
+    pub(super) fn error(&self) -> Option<&str> {
+        (!self.is_success()).then_some(&self.outcome)
+    }
+
+    /// Returns a list whose length differs in the other answer: its items' name, and both lengths.
+    pub(super) fn other_length(&self, other: &Self) -> Option<(String, usize, usize)> {
+        let mut pairs = self.lists.iter().zip(&other.lists);
+        let ((name, own), (_, its)) = pairs.find(|(own, its)| own.0 == its.0 && own.1 != its.1)?;
+        let space = |c: char| c.is_uppercase().then_some(' ').into_iter().chain(c.to_lowercase());
+        Some((name.chars().flat_map(space).collect::<String>().trim().to_owned(), *own, *its))
     }
 
     pub(super) fn is_success(&self) -> bool {
@@ -137,6 +154,12 @@ impl Answer {
         }
         if self.outcome != other.outcome {
             return self.outcome.clone();
+        }
+        if let Some((items, own, its)) = self.other_length(other) {
+            let only = self.fields_not_in(other);
+            let only =
+                if own < its || only.is_empty() { String::new() } else { format!(": {only}") };
+            return format!("{OK}, with {own} {items}, not {its}{only}");
         }
         match (self.fields_not_in(other), other.fields_not_in(self)) {
             (own, _) if !own.is_empty() => format!("{OK}, with {own}"),
@@ -190,6 +213,31 @@ pub(super) fn fields(body: &[u8]) -> Vec<(String, String)> {
         _ => {}
     }
     all
+}
+
+/// Counts the `member`s of each element in the result of an XML reply.
+fn lists(body: &[u8]) -> Vec<(String, usize)> {
+    /// The depth of the result's elements, below the response and the result.
+    const DEPTH: usize = 2;
+    let mut reader = Reader::from_str(str::from_utf8(body).unwrap_or_default());
+    reader.config_mut().expand_empty_elements = true;
+    let (mut all, mut depth) = (Vec::<(String, usize)>::new(), 0_usize);
+    loop {
+        match reader.read_event() {
+            Ok(Event::Start(element)) => {
+                let name: &str = element.local_name().into_inner();
+                match all.last_mut() {
+                    _ if depth == DEPTH && !is_volatile(name) => all.push((name.to_owned(), 0)),
+                    Some((_, count)) if depth == DEPTH + 1 && name == "member" => *count += 1,
+                    Some(_) | None => {}
+                }
+                depth += 1;
+            }
+            Ok(Event::End(_)) => depth = depth.saturating_sub(1),
+            Ok(Event::Eof) | Err(_) => return all,
+            Ok(_) => {}
+        }
+    }
 }
 
 fn is_volatile(name: &str) -> bool {

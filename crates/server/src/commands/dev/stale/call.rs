@@ -2,7 +2,10 @@
 //!
 //! **Invariants.** A name holds only listed parameters, so it has no secret.
 
-use std::time::Instant;
+use std::{
+    hash::{DefaultHasher, Hash as _, Hasher as _},
+    time::Instant,
+};
 
 use aws_api::{
     Service,
@@ -33,6 +36,11 @@ use crate::{
 const NAMING: [&str; 8] =
     ["Name", "Arn", "AccessKeyId", "PolicyId", "TargetId", "principal", "action", "resource"];
 const NAMES_MAX: usize = 4;
+/// The fields and parameters that can differ between two attempts of one call.
+const PER_ATTEMPT: [&str; 6] =
+    ["RoleSessionName", "ClientToken", "consistency_token", "wait_ms", "X-Amz-Date", "x-amz-date"];
+/// The endings of the headers in which a gateway describes its client's request.
+const FORWARDED: [&str; 4] = ["-method", "-uri", "-url", "-user"];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Class {
@@ -56,6 +64,8 @@ pub(crate) struct Call {
     /// Empty unless the call is a [`Class::Write`].
     pub(super) named: Vec<Named>,
     pub(super) access_key_id: Option<String>,
+    /// Equal for the attempts of one call.
+    pub(super) fingerprint: u64,
     pub(super) is_removal: bool,
     /// True if a sequencer or Raft orders the call, so that its answer cannot be stale.
     pub(super) is_ordered: bool,
@@ -76,13 +86,15 @@ impl Call {
             None => (if is_decision(path) { Class::Check } else { Class::Other }, path, false),
         };
         let parameters = if class == Class::Other { Vec::new() } else { parameters(parts, body) };
+        let access_key_id = access_key_id(parts, body);
         Self {
             class,
+            fingerprint: fingerprint(parts, body, access_key_id.as_deref()),
             request: forwarded::encode(parts, &request_context(client, parts, ""), body),
             action: shorten(action),
             named: if class == Class::Write { Named::all(action, &parameters) } else { Vec::new() },
             subject: subject(parameters),
-            access_key_id: access_key_id(parts, body),
+            access_key_id,
             is_removal,
             is_ordered: is_strict(path) || action.ends_with("AccountAlias"),
             began: Instant::now(),
@@ -97,9 +109,54 @@ impl Call {
         format!("check {}: {}", index + 1, subject(fields(check.to_string().as_bytes())))
     }
 
+    /// Returns true if a success changes nothing and gives no credential.
+    pub(super) fn is_harmless(&self) -> bool {
+        matches!(self.class, Class::Read | Class::Check) || self.action == "GetCallerIdentity"
+    }
+
     /// Returns false for the gateways whose protocol has no place for a consistency token.
     pub(super) fn takes_token(&self) -> bool {
         !["/v1/forward-auth/", "/v1/kubernetes/"].iter().any(|path| self.action.starts_with(path))
+    }
+}
+
+fn fingerprint(parts: &Parts, body: &[u8], access_key_id: Option<&str>) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    // Each attempt can have a new session.
+    (parts.uri.path(), access_key_id.filter(|id| !id.starts_with("ASIA"))).hash(&mut hasher);
+    for (name, value) in &parts.headers {
+        let is_bearer = name == "authorization" && !value.as_bytes().starts_with(b"AWS4");
+        let is_forwarded = FORWARDED.iter().any(|end| name.as_str().ends_with(end));
+        if is_bearer || is_forwarded || name == "x-amz-target" {
+            value.hash(&mut hasher);
+        }
+    }
+    if let Ok(json) = serde_json::from_slice(body) {
+        hash_json(&json, &mut hasher);
+    } else {
+        let query = parts.uri.query().unwrap_or_default().as_bytes();
+        let pairs = [body, query].into_iter().flat_map(form_urlencoded::parse);
+        pairs
+            .filter(|(name, _)| !PER_ATTEMPT.contains(&&**name))
+            .for_each(|it| it.hash(&mut hasher));
+    }
+    hasher.finish()
+}
+
+fn hash_json(value: &Value, hasher: &mut DefaultHasher) {
+    match value {
+        Value::Object(members) => {
+            for (name, value) in
+                members.iter().filter(|(it, _)| !PER_ATTEMPT.contains(&it.as_str()))
+            {
+                name.hash(hasher);
+                hash_json(value, hasher);
+            }
+        }
+        Value::Array(items) => items.iter().for_each(|item| hash_json(item, hasher)),
+        // A client's signature has its time.
+        Value::String(text) if text.starts_with("AWS4-") => text.split('/').next().hash(hasher),
+        other => other.hash(hasher),
     }
 }
 

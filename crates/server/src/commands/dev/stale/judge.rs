@@ -6,8 +6,7 @@
 
 use std::{collections::BTreeMap, sync::Arc, time::Instant};
 
-use clap::{Args as _, FromArgMatches as _};
-use crdt::{VersionVector, advance, covers};
+use crdt::{VersionVector, advance, covers, dominates};
 use identity::{Identity, merge::conflict::Change, reports::user_identity::account_of_key};
 use model::{AccountId, Credential, Key, UniqueId};
 use node::{ControlState, Tokens};
@@ -17,11 +16,18 @@ use super::{
     answer::{Answer, Kind, is_failed_wait, shorten},
     history::{Collector, Entry, History},
     named::Named,
-    report::{Event, Finding, Missed, Remedy, Report},
+    polls::Polls,
+    remedy::{self, Missed, Remedy},
+    report::{Event, Finding, Report},
 };
 use crate::{
     commands::{
-        dev::{Place, layout::Layout, nodes::Nodes},
+        dev::{
+            Place, child,
+            layout::Layout,
+            nodes::Nodes,
+            switch::{NodeState, Vector},
+        },
         serve::copy::{Copier, Failure, NodeCopy},
     },
     config::{Config, Flags, Role},
@@ -32,6 +38,7 @@ const COPIES_MAX: usize = 8;
 
 pub(super) struct Judge {
     pub(super) report: Report,
+    pub(super) polls: Polls,
     nodes: Arc<Nodes>,
     collector: Arc<Collector>,
     history: History,
@@ -53,6 +60,7 @@ struct Written {
 struct Case<'a> {
     call: &'a Call,
     event: &'a Event,
+    answer: &'a Answer,
     before: VersionVector,
     control: ControlState,
 }
@@ -71,8 +79,8 @@ enum Effect<'a> {
 impl Judge {
     pub(super) fn new(nodes: Arc<Nodes>, collector: Arc<Collector>) -> Self {
         let report = Report::new(nodes.layout.places());
-        let (history, writes, states, copies) = Default::default();
-        Self { report, nodes, collector, history, writes, states, copier: None, copies }
+        let (polls, history, writes, states, copies) = Default::default();
+        Self { report, polls, nodes, collector, history, writes, states, copier: None, copies }
     }
 
     pub(super) async fn update_history(&mut self, moment: Instant) {
@@ -81,6 +89,7 @@ impl Judge {
 
     pub(super) async fn judge(&mut self, call: &Call, place: Place, reply: Option<Replied>) {
         let event = self.report.add_call(call, place);
+        let mut may_poll_unseen = self.polls.add_call(call);
         let Some(reply) = reply else { return };
         if matches!(call.class, Class::Write | Class::Sts) && !reply.request_id.is_empty() {
             let missed =
@@ -91,10 +100,31 @@ impl Judge {
         let answer = Answer::read(call, reply.status, &reply.body);
         let Some(answer) = answer.filter(|_| !call.is_ordered) else { return };
         self.update_history(reply.at).await;
-        match self.compare(call, &event, reply, answer).await {
-            Ok(None) => {}
-            Ok(Some(finding)) => self.report.add_finding(finding),
-            Err(cause) => self.report.add_gap(&event.action, cause.to_string()),
+        match self.compare(call, &event, reply, &answer).await {
+            Ok(None) => {
+                let excused = self.polls.add_current(call, &answer);
+                excused.into_iter().for_each(|id| self.report.excuse(id));
+            }
+            Ok(Some(mut finding)) => {
+                self.report.add_finding(&mut finding);
+                may_poll_unseen |= self.polls.add_stale(call, answer, &finding);
+            }
+            Err(cause) => {
+                self.report.add_gap(&event.action, cause.to_string());
+                may_poll_unseen = true;
+            }
+        }
+        if may_poll_unseen {
+            self.nodes.start_timing(self.nodes.layout.places()).await;
+        }
+    }
+
+    /// Delivers the writes that the earlier attempts of a poll have missed.
+    pub(super) async fn end_lag_for(&self, fingerprint: u64) {
+        if let Some(needed) = self.polls.due(fingerprint)
+            && let Err(error) = self.nodes.deliver(needed).await
+        {
+            tracing::warn!(%error, "a poll may get another stale answer");
         }
     }
 
@@ -111,10 +141,12 @@ impl Judge {
         call: &Call,
         event: &Event,
         reply: Replied,
-        answer: Answer,
+        answer: &Answer,
     ) -> Result<Option<Finding>, Failure> {
-        let (before, control) = reply.before.ok_or("the node did not tell its state")?;
-        let before = VersionVector::from(before);
+        let NodeState { vector, control, passed } =
+            reply.before.ok_or("the node did not tell its state")?;
+        passed.into_iter().for_each(|passed| self.note_lag(call, event, passed));
+        let before = VersionVector::from(vector);
         let mut pending = self.history.after(&before);
         let is_own =
             |it: &&Arc<Entry>| !it.request_id.is_empty() && it.request_id == reply.request_id;
@@ -127,14 +159,14 @@ impl Judge {
         let tokens = Tokens::new(control.cluster_id(), &control.key_ring().token_mac_key);
         let exact = own.as_ref().map(|entry| entry.transaction.deps.clone());
         let last = exact.or_else(|| tokens.open(&reply.token).ok()).or(reply.after);
-        let case = Case { call, event, before: before.clone(), control };
+        let case = Case { call, event, answer, before: before.clone(), control };
         // A transaction can arrive during the call, and then only its answer shows the state.
         let mut is_affected = false;
         for seen in last.filter(|last| *last != before).into_iter().chain([before]) {
             let mut missed = pending.clone();
             missed.retain(|entry| !covers(&seen, &entry.transaction.dot));
             let current = self.ask(&case, with(&seen, &missed)).await?;
-            if current == answer {
+            if current == *answer {
                 let Some(own) = own.filter(|own| own.transaction.deps == seen) else {
                     return Ok(None);
                 };
@@ -147,20 +179,45 @@ impl Judge {
             }
             let repeated = self.ask(&case, seen.clone()).await?;
             is_affected |= repeated != current;
-            if repeated == answer && !missed.is_empty() {
-                let check = answer.worst_check(&current);
-                let (answer, current) = (answer.only(check), current.only(check));
-                let write =
-                    self.deciding(&case, &seen, &missed, Effect::Answer(&current, check)).await?;
-                let answers = [answer.describe(&current), current.describe(&answer)];
-                let mut finding = self.finding(&case, answer.kind(&current, call), write, answers);
-                if let Some(index) = check {
-                    finding.call.subject = call.subject_of_check(index);
-                }
-                return Ok(Some(finding));
+            if repeated == *answer && !missed.is_empty() {
+                return self.find_other_answer(&case, &seen, &missed, current).await.map(Some);
             }
         }
         if is_affected { Err("a copy of the node answers differently".into()) } else { Ok(None) }
+    }
+
+    /// Records the first call whose node has a client's write only because time has passed.
+    fn note_lag(&mut self, call: &Call, event: &Event, passed: [Vector; 2]) {
+        let [awaited, ran_out] = passed.map(VersionVector::from);
+        let has_run_out =
+            |it: &Arc<Entry>| covers(&ran_out, &it.transaction.dot) && self.precedes(it, call);
+        if self.report.lag_ran_out_before.is_none()
+            && !dominates(&awaited, &ran_out)
+            && self.history.after(&awaited).iter().any(has_run_out)
+        {
+            self.report.lag_ran_out_before = Some(event.clone());
+        }
+    }
+
+    /// Reports a call that would have got the `current` answer with the missed writes.
+    async fn find_other_answer(
+        &mut self,
+        case: &Case<'_>,
+        seen: &VersionVector,
+        missed: &[Arc<Entry>],
+        current: Answer,
+    ) -> Result<Finding, Failure> {
+        let check = case.answer.worst_check(&current);
+        let (answer, current) = (case.answer.clone().only(check), current.only(check));
+        let at = self.deciding(case, seen, missed, Effect::Answer(&current, check)).await?;
+        let mut finding =
+            self.finding(case, answer.kind(&current, case.call), missed, at, &current);
+        finding.answer = answer.describe(&current);
+        finding.current_answer = current.describe(&answer);
+        if let Some(index) = check {
+            finding.call.subject = case.call.subject_of_check(index);
+        }
+        Ok(finding)
     }
 
     /// Reports a write that got the current answer, but acted on a name's earlier holder.
@@ -178,11 +235,12 @@ impl Judge {
             (old != new).then_some((named, old, new))
         });
         let Some((named, old, new)) = passed else { return Ok(None) };
-        let write = self.deciding(case, seen, missed, Effect::Holder(named, account, new)).await?;
+        let at = self.deciding(case, seen, missed, Effect::Holder(named, account, new)).await?;
         let name = shorten(&named.name);
-        let answers = [("earlier", old), ("current", new)]
+        let [answer, current_answer] = [("earlier", old), ("current", new)]
             .map(|(age, id)| format!("a write for the {age} `{name}`, {id}"));
-        Ok(Some(self.finding(case, Kind::of_write(case.call), write, answers)))
+        let finding = self.finding(case, Kind::of_write(case.call), missed, at, case.answer);
+        Ok(Some(Finding { answer, current_answer, ..finding }))
     }
 
     /// Reports a write that got the current answer, but lacks its effect.
@@ -198,25 +256,41 @@ impl Judge {
         {
             return Ok(None);
         }
-        let write = self.deciding(case, seen, missed, effect).await?;
-        let answers = ["a write that opens a conflict", "a write without a conflict"];
-        Ok(Some(self.finding(case, Kind::of_write(case.call), write, answers.map(str::to_owned))))
+        let at = self.deciding(case, seen, missed, effect).await?;
+        Ok(Some(Finding {
+            answer: "a write that opens a conflict".to_owned(),
+            current_answer: "a write without a conflict".to_owned(),
+            ..self.finding(case, Kind::of_write(case.call), missed, at, case.answer)
+        }))
     }
 
-    fn finding(&self, case: &Case<'_>, kind: Kind, write: &Entry, answers: [String; 2]) -> Finding {
-        let [answer, current_answer] = answers;
+    /// Returns a finding without the texts of its answers. The write at `at` has decided.
+    fn finding(
+        &self,
+        case: &Case<'_>,
+        kind: Kind,
+        missed: &[Arc<Entry>],
+        at: usize,
+        current: &Answer,
+    ) -> Finding {
+        let (write, missed_write) = (&missed[at], self.describe(&missed[at]));
         let written = write.transaction.writes.iter().filter_map(|it| Key::account_of(&it.key));
         let signer = self.states.get(&case.event.node).and_then(|state| signer(state, case.call));
-        let missed = self.writes.get(&write.request_id).map_or(Missed::Other, |it| it.missed);
+        let way = self.writes.get(&write.request_id).map_or(Missed::Other, |it| it.missed);
+        let on_aws = remedy::on_aws(kind, case.call, [case.answer, current], &missed_write.action);
         Finding {
+            id: 0,
             kind,
             count: 1,
+            polled: 0,
             call: case.event.clone(),
-            answer,
-            current_answer,
-            missed_write: self.describe(write),
+            answer: String::new(),
+            current_answer: String::new(),
+            missed_write,
+            missed_writes: missed.len(),
+            needed: with(&VersionVector::new(), &missed[..=at]),
             account_ids: written.chain(signer).map(|id| id.to_string()).collect(),
-            remedy: Remedy::new(kind, case.call, missed),
+            remedy: Remedy::new(kind, case.call, way, on_aws),
         }
     }
 
@@ -232,14 +306,14 @@ impl Judge {
         !is_upkeep && transaction.meta.hlc.ms() < call.began_ms
     }
 
-    /// Bisects the missed writes, and returns the one with which the effect sets in.
-    async fn deciding<'m>(
+    /// Bisects the missed writes, and returns the position at which the effect sets in.
+    async fn deciding(
         &mut self,
         case: &Case<'_>,
         seen: &VersionVector,
-        missed: &'m [Arc<Entry>],
+        missed: &[Arc<Entry>],
         effect: Effect<'_>,
-    ) -> Result<&'m Entry, Failure> {
+    ) -> Result<usize, Failure> {
         let (mut too_few, mut enough) = (0, missed.len());
         while enough - too_few > 1 {
             let count = too_few.midpoint(enough);
@@ -248,7 +322,7 @@ impl Judge {
                 false => too_few = count,
             }
         }
-        Ok(missed.get(too_few).ok_or("no write was missed")?)
+        Ok(missed.get(too_few).map(|_| too_few).ok_or("no write was missed")?)
     }
 
     async fn has(
@@ -315,6 +389,7 @@ impl Judge {
                 subject: String::new(),
                 node,
                 at_ms: transaction.meta.hlc.ms().saturating_sub(self.report.began_ms),
+                test: None,
             },
         }
     }
@@ -337,9 +412,7 @@ fn with(vector: &VersionVector, entries: &[Arc<Entry>]) -> VersionVector {
 
 /// Returns the settings that the nodes inherit, for a writer with a directory of its own.
 fn config(layout: &Layout) -> Result<Config, Failure> {
-    let variables =
-        Flags::augment_args(clap::Command::new("writ")).try_get_matches_from(["writ"])?;
-    let flags = Flags { config: layout.config.clone(), ..Flags::from_arg_matches(&variables)? };
+    let flags = Flags { config: layout.config.clone(), ..child::inherited_flags() };
     let mut config = Config::load(flags)?;
     config.data_dir = layout.directory().join("copies");
     config.node.role = Role::Writer;

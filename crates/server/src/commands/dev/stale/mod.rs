@@ -11,10 +11,13 @@ mod call;
 mod history;
 mod judge;
 mod named;
+mod polls;
+mod remedy;
 mod report;
 mod timeline;
 
 use std::{
+    collections::BTreeMap,
     sync::Arc,
     time::{Duration, Instant},
 };
@@ -37,7 +40,7 @@ use self::{history::Collector, judge::Judge};
 use super::{
     Place,
     nodes::Nodes,
-    switch::{Order, Vector},
+    switch::{NodeState, Order, Vector},
 };
 use crate::{
     api::aws::{REQUEST_ID, TOKEN},
@@ -48,6 +51,8 @@ use crate::{
 const JOBS_MAX: usize = 1024;
 /// Longer than any wait of a prefix.
 const REPLY_WITHIN: Duration = Duration::from_secs(30);
+/// A repeated call waits this long for the comparison of its earlier attempts.
+const POLL_WITHIN: Duration = Duration::from_secs(10);
 /// The task reads the logs this often, so that no node trims a record first.
 const COLLECT_EVERY: Duration = Duration::from_secs(1);
 
@@ -55,13 +60,20 @@ pub(super) struct Observer {
     nodes: Arc<Nodes>,
     collector: Arc<Collector>,
     jobs: mpsc::Sender<Job>,
+    /// The number of calls with each fingerprint.
+    attempts: Mutex<BTreeMap<u64, usize>>,
     stopper: Stopper,
     task: Mutex<JoinSet<()>>,
 }
 
 enum Job {
     Call(Box<Call>, Place, oneshot::Receiver<Replied>),
-    Fault(Instant, String),
+    /// The next call has this fingerprint.
+    Poll(u64, oneshot::Sender<()>),
+    /// A subcommand's result, and whether it changed a fault.
+    Command(Instant, String, bool),
+    Mark(Instant, String),
+    Note(String),
     Report(oneshot::Sender<Report>),
 }
 
@@ -69,7 +81,7 @@ enum Job {
 pub(super) struct Watched<'a> {
     nodes: &'a Nodes,
     place: Place,
-    before: Option<(Vector, Vec<u8>)>,
+    before: Option<NodeState>,
     sender: oneshot::Sender<Replied>,
 }
 
@@ -80,8 +92,7 @@ struct Replied {
     request_id: String,
     token: String,
     at: Instant,
-    /// The node's transactions and encoded control state.
-    before: Option<(Vector, Vec<u8>)>,
+    before: Option<NodeState>,
     after: Option<VersionVector>,
 }
 
@@ -97,7 +108,23 @@ impl Observer {
             }
             judge.stop().await;
         });
-        Arc::new(Self { nodes, collector, jobs, stopper, task: Mutex::new(task) })
+        let (attempts, task) = (Mutex::default(), Mutex::new(task));
+        Arc::new(Self { nodes, collector, jobs, attempts, stopper, task })
+    }
+
+    /// Precedes the choice of a node. It ends an endless lag if the call polls.
+    pub(super) async fn await_poll(&self, call: &Call) {
+        if call.class == Class::Other || !self.nodes.faults().is_endless {
+            return;
+        }
+        let mut attempts = self.attempts.lock().await;
+        let count = *attempts.entry(call.fingerprint).and_modify(|count| *count += 1).or_insert(1);
+        drop(attempts);
+        if count > polls::ATTEMPTS {
+            let (sender, delivered) = oneshot::channel();
+            let _stopped = self.jobs.send(Job::Poll(call.fingerprint, sender)).await.is_err();
+            let _late = timeout(POLL_WITHIN, delivered).await;
+        }
     }
 
     /// Precedes the sending of a call to a node.
@@ -108,9 +135,20 @@ impl Observer {
         Watched { nodes: &self.nodes, place, before, sender }
     }
 
-    /// Marks a fault on the timeline.
-    pub(super) fn note_fault(&self, text: &str) {
-        let _full = self.jobs.try_send(Job::Fault(Instant::now(), text.to_owned()));
+    /// Shows a subcommand's result on the timeline.
+    pub(super) fn note_command(&self, text: &str, is_fault: bool) {
+        let _full = self.jobs.try_send(Job::Command(Instant::now(), text.to_owned(), is_fault));
+    }
+
+    /// Names the calls from now on.
+    pub(super) async fn mark(&self, name: &str) {
+        let _stopped =
+            self.jobs.send(Job::Mark(Instant::now(), answer::shorten(name))).await.is_err();
+    }
+
+    /// Adds a line to the report's summary.
+    pub(super) fn note(&self, text: String) {
+        let _full = self.jobs.try_send(Job::Note(text));
     }
 
     /// Reads the writers' new transactions.
@@ -152,7 +190,16 @@ async fn work(judge: &mut Judge, mut queue: mpsc::Receiver<Job>) {
                 let reply = timeout(REPLY_WITHIN, reply).await.ok().and_then(Result::ok);
                 judge.judge(&call, place, reply).await;
             }
-            Ok(Some(Job::Fault(at, text))) => judge.report.add_fault(at, text),
+            Ok(Some(Job::Poll(fingerprint, delivered))) => {
+                judge.end_lag_for(fingerprint).await;
+                drop(delivered);
+            }
+            Ok(Some(Job::Command(at, text, is_fault))) => {
+                judge.polls.add_command();
+                judge.report.add_command(at, text, is_fault);
+            }
+            Ok(Some(Job::Mark(at, name))) => judge.report.add_mark(at, name),
+            Ok(Some(Job::Note(text))) => judge.report.add_note(text),
             Ok(Some(Job::Report(sender))) => drop(sender.send(judge.report.clone())),
             Ok(None) => return,
             Err(_) => judge.update_history(Instant::now()).await,

@@ -2,15 +2,17 @@
 
 use std::{collections::BTreeSet, fmt, time::Instant};
 
+use crdt::VersionVector;
 use serde::Serialize;
 
-use super::{Call, Class, Kind};
+use super::{Call, Class, Kind, remedy::Remedy};
 use crate::{commands::dev::Place, config::Role, runtime::clock};
 
 /// The calls that the timeline shows besides the stale ones.
 const MARKS_MAX: usize = 5_000;
 /// The findings that the text shows. The JSON has all.
 const SHOWN_MAX: usize = 50;
+const NOTES_MAX: usize = 50;
 
 #[derive(Clone, Serialize)]
 pub(crate) struct Report {
@@ -18,7 +20,13 @@ pub(crate) struct Report {
     /// By kind, and then by time.
     pub(super) stale_answers: Vec<Finding>,
     not_compared: Vec<Gap>,
+    /// The first call at a node that had a write for which no client had waited or polled.
+    pub(super) lag_ran_out_before: Option<Event>,
+    notes: BTreeSet<String>,
     pub(super) faults: Vec<Fault>,
+    /// The names that `writ dev mark` gave.
+    #[serde(skip)]
+    pub(super) tests: Vec<Fault>,
     #[serde(skip)]
     pub(super) marks: Vec<(Class, Event)>,
     #[serde(skip)]
@@ -40,43 +48,42 @@ pub(super) struct Event {
     pub(super) node: u32,
     /// The time since the start of the run.
     pub(super) at_ms: u64,
+    /// The name that `writ dev mark` gave last.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) test: Option<String>,
 }
 
 #[derive(Clone, Serialize)]
 pub(super) struct Finding {
+    /// The number of findings that the report had before.
+    #[serde(skip)]
+    pub(super) id: usize,
     pub(super) kind: Kind,
     /// The number of equal calls that missed this write. `call` is the first.
     pub(super) count: u64,
+    /// The number of these calls that the client repeated until the answer was current.
+    pub(super) polled: u64,
     pub(super) call: Event,
     pub(super) answer: String,
     pub(super) current_answer: String,
     pub(super) missed_write: Event,
+    /// The number of all acknowledged writes that the node lacked.
+    pub(super) missed_writes: usize,
+    /// The transactions with which the answer is current.
+    #[serde(skip)]
+    pub(super) needed: VersionVector,
     /// The accounts of the missed write and of the call's access key.
     pub(super) account_ids: BTreeSet<String>,
     pub(super) remedy: Remedy,
 }
 
 #[derive(Clone, Serialize)]
-pub(super) struct Remedy {
-    /// The path to append to the endpoint, if that is enough.
-    prefix: Option<&'static str>,
-    text: String,
-}
-
-/// The way in which a client made the missed write.
-#[derive(Clone, Copy)]
-pub(super) enum Missed {
-    AwsWrite,
-    /// An AWS call with a prefix, whose wait failed.
-    FailedWait,
-    /// A `writ` command, SCIM or the console.
-    Other,
-}
-
-#[derive(Clone, Serialize)]
 pub(super) struct Fault {
     pub(super) at_ms: u64,
     pub(super) text: String,
+    /// False for a mark, and for a release without a hold.
+    #[serde(skip)]
+    pub(super) is_fault: bool,
 }
 
 /// Calls whose answers may or may not have been stale.
@@ -87,25 +94,6 @@ struct Gap {
     count: u64,
 }
 
-impl Remedy {
-    pub(super) fn new(kind: Kind, call: &Call, missed: Missed) -> Self {
-        let is_about_state =
-            matches!(kind, Kind::MissedRemoval | Kind::StaleWrite | Kind::StaleRead);
-        let (prefix, wait) = match missed {
-            _ if is_about_state && call.class != Class::Check => {
-                (Some("/~strict/"), "append /~strict/ to the endpoint")
-            }
-            Missed::AwsWrite => (Some("/~all/"), "append /~all/ to the write's endpoint"),
-            Missed::FailedWait => {
-                (None, "after the write's PropagationTimeout, repeat `writ wait` until it succeeds")
-            }
-            Missed::Other => (None, "run `writ wait` after the write"),
-        };
-        let token = call.takes_token().then_some(", or send the write's consistency token");
-        Self { prefix, text: format!("{wait}{}", token.unwrap_or_default()) }
-    }
-}
-
 impl Report {
     pub(super) fn new(places: &[Place]) -> Self {
         let (stale_answers, not_compared, faults, marks) = Default::default();
@@ -114,7 +102,10 @@ impl Report {
             calls: 0,
             stale_answers,
             not_compared,
+            lag_ran_out_before: None,
+            notes: BTreeSet::new(),
             faults,
+            tests: Vec::new(),
             marks,
             places,
             is_of_one_account: false,
@@ -123,8 +114,9 @@ impl Report {
         }
     }
 
+    /// Returns the kinds of the stale answers, apart from those of polls.
     pub(crate) fn kinds(&self) -> impl Iterator<Item = Kind> {
-        self.stale_answers.iter().map(|finding| finding.kind)
+        self.stale_answers.iter().filter(|finding| !finding.is_poll()).map(|finding| finding.kind)
     }
 
     pub(crate) fn is_complete(&self) -> bool {
@@ -138,7 +130,8 @@ impl Report {
 
     pub(super) fn add_call(&mut self, call: &Call, place: Place) -> Event {
         let (action, subject) = (call.action.clone(), call.subject.clone());
-        let event = Event { action, subject, node: place.number, at_ms: self.ms(call.began) };
+        let (at_ms, test) = (self.ms(call.began), self.tests.last().map(|it| it.text.clone()));
+        let event = Event { action, subject, node: place.number, at_ms, test };
         self.calls += 1;
         if self.marks.len() < MARKS_MAX {
             self.marks.push((call.class, event.clone()));
@@ -146,20 +139,37 @@ impl Report {
         event
     }
 
-    pub(super) fn add_fault(&mut self, at: Instant, text: String) {
-        self.faults.push(Fault { at_ms: self.ms(at), text });
+    pub(super) fn add_command(&mut self, at: Instant, text: String, is_fault: bool) {
+        self.faults.push(Fault { at_ms: self.ms(at), text, is_fault });
     }
 
-    pub(super) fn add_finding(&mut self, new: Finding) {
+    pub(super) fn add_mark(&mut self, at: Instant, text: String) {
+        self.tests.push(Fault { at_ms: self.ms(at), text, is_fault: false });
+    }
+
+    pub(super) fn add_note(&mut self, text: String) {
+        if self.notes.len() < NOTES_MAX {
+            self.notes.insert(text);
+        }
+    }
+
+    /// Records that one of a finding's calls was an attempt of a poll.
+    pub(super) fn excuse(&mut self, id: usize) {
+        self.stale_answers.iter_mut().filter(|it| it.id == id).for_each(|it| it.polled += 1);
+    }
+
+    /// Adds a finding, or counts it with an equal one. It gets the id of the listed one.
+    pub(super) fn add_finding(&mut self, new: &mut Finding) {
+        new.id = self.stale_answers.len();
         let repeats = |it: &&mut Finding| {
             (it.kind, &it.missed_write, &it.call.action, &it.call.subject)
                 == (new.kind, &new.missed_write, &new.call.action, &new.call.subject)
         };
         match self.stale_answers.iter_mut().rfind(repeats) {
-            Some(known) => known.count += 1,
+            Some(known) => (new.id, known.count) = (known.id, known.count + 1),
             None => {
                 let index = self.stale_answers.partition_point(|it| it.kind <= new.kind);
-                self.stale_answers.insert(index, new);
+                self.stale_answers.insert(index, new.clone());
             }
         }
     }
@@ -179,6 +189,18 @@ impl Report {
             true => format!("{stale} of this account, in {calls} of all accounts"),
             false => format!("{stale} in {calls}"),
         }];
+        let polled = self.stale_answers.iter().map(|it| it.polled).sum();
+        if polled > 0 {
+            let attempts = counted(polled, "stale answer");
+            lines.push(format!("{attempts} went to calls that polled, which --fail-on permits"));
+        }
+        if let Some(call) = &self.lag_ran_out_before {
+            lines.push(format!(
+                "the lag ran out before {call}, so a race there or later may be missing; \
+                 it stays endless without --lag, a lease, gRPC calls and unseen polls"
+            ));
+        }
+        lines.extend(self.notes.iter().cloned());
         if self.calls == 0 {
             lines.push("no call reached the endpoint in AWS_ENDPOINT_URL".to_owned());
         }
@@ -197,17 +219,29 @@ impl Report {
 }
 
 impl Finding {
+    pub(super) fn is_poll(&self) -> bool {
+        self.polled == self.count
+    }
+
     /// Returns the labelled lines below the finding's title.
-    pub(super) fn details(&self) -> [(&'static str, String); 4] {
+    pub(super) fn details(&self) -> Vec<(&'static str, String)> {
         let Self { call, missed_write: write, count, .. } = self;
         let times = if *count > 1 { format!(", {count} times") } else { String::new() };
         let earlier_ms = call.at_ms.saturating_sub(write.at_ms);
-        [
+        let mut lines = Vec::from_iter(call.test.clone().map(|name| ("test", name)));
+        lines.extend([
             ("answer", format!("{} (node {}{times})", self.answer, call.node)),
             ("current", self.current_answer.clone()),
             ("missed", format!("{write} (node {}, {earlier_ms} ms earlier)", write.node)),
-            ("remedy", self.remedy.text.clone()),
-        ]
+        ]);
+        if self.kind == Kind::StaleRead && self.missed_writes > 1 {
+            lines.push(("lacked", format!("{} writes in all", self.missed_writes)));
+        }
+        lines.push(match self.is_poll() {
+            true => ("polled", "until the answer was current".to_owned()),
+            false => ("remedy", self.remedy.text.clone()),
+        });
+        lines
     }
 }
 
@@ -229,7 +263,11 @@ impl fmt::Display for Report {
         if self.stale_answers.len() > SHOWN_MAX {
             writeln!(f, "the JSON report has {} more", self.stale_answers.len() - SHOWN_MAX)?;
         }
-        self.summary().iter().try_for_each(|line| writeln!(f, "{line}"))
+        self.summary().iter().try_for_each(|line| writeln!(f, "{line}"))?;
+        let races = self.stale_answers.iter().take(SHOWN_MAX).filter(|it| !it.is_poll());
+        let (mut remedies, mut shown) = (races.map(|it| &it.remedy.on_aws), BTreeSet::new());
+        remedies
+            .try_for_each(|it| if shown.insert(it) { writeln!(f, "on AWS: {it}") } else { Ok(()) })
     }
 }
 

@@ -1,7 +1,7 @@
 //! The process of the user's command: its environment, its signals and its descendants.
 //!
-//! **Invariants.** The command inherits no `AWS_` variable that leads to another endpoint or
-//! credential. Only unreaped children of this process get a signal.
+//! **Invariants.** The command inherits no AWS credential, and no other endpoint for a service that
+//! Writ has. Only unreaped children of this process get a signal.
 
 use std::{env, ffi::OsString, fs, io, os::unix::process::ExitStatusExt as _, time::Duration};
 
@@ -17,6 +17,7 @@ use tokio::{
 use super::Error;
 use crate::commands::dev::{
     Account, DIRECTORY_VARIABLE,
+    endpoint::other_services::is_endpoint_variable,
     layout::{Layout, WATCHED},
     supervisor::Supervisor,
 };
@@ -32,19 +33,27 @@ const GROUP: usize = 2;
 const FOREGROUND_GROUP: usize = 5;
 
 /// The signals that end a run.
-pub(super) struct Signals(Vec<(Signal, unix::Signal)>);
+pub(super) struct Signals {
+    all: Vec<(Signal, unix::Signal)>,
+    has_come: bool,
+}
 
 impl Signals {
     pub(super) fn catch() -> io::Result<Self> {
         let catch = |it: Signal| Ok((it, unix::signal(SignalKind::from_raw(it.as_raw()))?));
         let all = [Signal::INT, Signal::TERM, Signal::HUP, Signal::QUIT].into_iter().map(catch);
-        all.collect::<io::Result<_>>().map(Self)
+        all.collect::<io::Result<_>>().map(|all| Self { all, has_come: false })
     }
 
     pub(super) async fn next(&mut self) -> Signal {
-        let all = self.0.iter_mut().map(|(_, receiver)| Box::pin(receiver.recv()));
+        let all = self.all.iter_mut().map(|(_, receiver)| Box::pin(receiver.recv()));
         let index = futures_util::future::select_all(all).await.1;
-        self.0[index].0
+        self.has_come = true;
+        self.all[index].0
+    }
+
+    pub(super) fn has_come(&self) -> bool {
+        self.has_come
     }
 }
 
@@ -62,7 +71,7 @@ pub(super) fn spawn(
     let failed = |error| Error::Command(program.clone(), error);
     let (mut command, directory) = (Command::new(program), layout.directory());
     for name in env::vars_os().filter_map(|(name, _)| name.into_string().ok()) {
-        if name.starts_with("AWS_") && !KEPT.contains(&&*name) {
+        if name.starts_with("AWS_") && !KEPT.contains(&&*name) && !is_endpoint_variable(&name) {
             command.env_remove(name);
         }
     }
@@ -85,6 +94,8 @@ pub(super) fn spawn(
         .envs(layout.aws_variables(account))
         .env("AWS_CONFIG_FILE", directory.join("aws-config"))
         .env("AWS_SHARED_CREDENTIALS_FILE", directory.join("aws-credentials"))
+        // boto3 also looks for keys in `~/.boto`.
+        .env("BOTO_CONFIG", directory.join("boto-config"))
         .env("AWS_EC2_METADATA_DISABLED", "true")
         .envs([("no_proxy", &unproxied), ("NO_PROXY", &unproxied)])
         .env("WRIT_CONTEXT_FILE", layout.context_file())
