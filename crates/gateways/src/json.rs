@@ -3,9 +3,6 @@
 use serde_json::{Map, Value};
 use thiserror::Error;
 
-/// The nesting limit of `serde_json`.
-const DEPTH_MAX: usize = 127;
-
 /// A field of a request is missing, malformed or over a limit.
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
 #[error("`{path}` {problem}")]
@@ -22,12 +19,11 @@ impl InvalidField {
 
 /// Parses a body that must be a JSON object.
 pub(crate) fn parse(body: &[u8]) -> Result<Value, InvalidField> {
+    let measured = model::json::Limits::OTHER.check(body);
+    measured.map_err(|over| InvalidField::new("body", over.to_string()))?;
     let problem = match serde_json::from_slice::<Value>(body) {
         Ok(value) if value.is_object() => return Ok(value),
         Ok(_) => "must be an object".to_owned(),
-        Err(error) if error.to_string().starts_with("recursion limit") => {
-            format!("is over its limit of {DEPTH_MAX} levels")
-        }
         Err(error) => format!("is not valid JSON: {error}"),
     };
     Err(InvalidField::new("body", problem))

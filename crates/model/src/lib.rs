@@ -12,6 +12,7 @@ mod author;
 mod constraint;
 mod entropy;
 pub mod instance;
+pub mod json;
 mod key;
 pub mod lifetime;
 pub mod limits;

@@ -183,14 +183,22 @@ impl Context {
         }
     }
 
+    /// Returns true if a folded key is unknown only because the context is strict.
+    pub(crate) fn is_undeclared(&self, key: &str) -> bool {
+        self.place(key).is_err() && self.rule_for(key) == Some(&Omitted::ResourceKeysUnknown)
+    }
+
     fn omitted(&self, key: &str) -> Option<&ContextValue> {
-        let is_unknown = self.defaults.iter().rev().find_map(|rule| match rule {
-            Omitted::UnknownUnder(prefix) => key.starts_with(prefix).then_some(true),
-            Omitted::Absent(pattern) => covers(pattern, key).then_some(false),
-            Omitted::ResourceKeysUnknown => facts::is_of_resource(key).then_some(true),
-            Omitted::GroupsUnknown => facts::is_of_groups(key).then_some(true),
-        });
-        is_unknown?.then_some(&ContextValue::Unknown)
+        (!matches!(self.rule_for(key)?, Omitted::Absent(_))).then_some(&ContextValue::Unknown)
+    }
+
+    fn rule_for(&self, key: &str) -> Option<&Omitted> {
+        self.defaults.iter().rev().find(|rule| match rule {
+            Omitted::UnknownUnder(prefix) => key.starts_with(prefix),
+            Omitted::Absent(pattern) => covers(pattern, key),
+            Omitted::ResourceKeysUnknown => facts::is_of_resource(key),
+            Omitted::GroupsUnknown => facts::is_of_groups(key),
+        })
     }
 
     /// What a key holds, `None` if it is absent.

@@ -1,7 +1,6 @@
-//! The protobuf codec of all services. It counts a batch's checks before it decodes them, because
-//! an empty check takes two bytes on the wire and hundreds in memory.
+//! The protobuf codec of all services. It applies the [`limits`] of a request before it decodes it.
 
-use std::{any::TypeId, marker::PhantomData};
+use std::{any::type_name, marker::PhantomData};
 
 use bytes::{Buf as _, BufMut as _, Bytes};
 use prost::Message;
@@ -10,9 +9,14 @@ use tonic::{
     codec::{self, BufferSettings, DecodeBuf, EncodeBuf},
 };
 use tonic_prost::{ProstDecoder, ProstEncoder};
-use wire::v1::BatchCheckRequest;
 
-use crate::CHECKS_MAX;
+use crate::limits;
+
+/// A shorter message takes little memory, and its handler applies the limits.
+const UNCOUNTED_BYTES_MAX: usize = 2048;
+/// A refusal here would end a stream of checks, so the handler gets a check of up to this many
+/// times the limits, and denies it.
+const CHECK_SLACK: usize = 10;
 
 /// A codec that leaves messages encoded, so that one handler serves methods of every type.
 #[derive(Clone, Copy, Debug)]
@@ -82,27 +86,13 @@ impl<U: Message + Default + 'static> codec::Decoder for Decoder<U> {
     type Error = Status;
 
     fn decode(&mut self, bytes: &mut DecodeBuf<'_>) -> Result<Option<U>, Status> {
-        if TypeId::of::<U>() == TypeId::of::<BatchCheckRequest>() {
-            count_checks(bytes.chunk())?;
+        // Replies and replication's frames have no such limits.
+        if bytes.remaining() > UNCOUNTED_BYTES_MAX && type_name::<U>().ends_with("Request") {
+            let message = type_name::<U>().rsplit("::").next().unwrap_or_default();
+            let slack = if message == "CheckRequest" { CHECK_SLACK } else { 1 };
+            limits::check_with_slack(message, bytes.chunk(), slack)
+                .map_err(|refused| Status::invalid_argument(refused.to_string()))?;
         }
         self.0.decode(bytes)
     }
-}
-
-/// A `BatchCheckRequest` whose checks take no memory.
-#[derive(Message)]
-struct Outline {
-    #[prost(message, repeated, tag = "1")]
-    checks: Vec<()>,
-}
-
-fn count_checks(bytes: &[u8]) -> Result<(), Status> {
-    let outline =
-        Outline::decode(bytes).map_err(|error| Status::invalid_argument(error.to_string()))?;
-    if outline.checks.len() > CHECKS_MAX {
-        return Err(Status::invalid_argument(format!(
-            "`checks` is over its limit of {CHECKS_MAX} checks"
-        )));
-    }
-    Ok(())
 }

@@ -4,17 +4,21 @@
 //! default values written out.
 //!
 //! **Invariants.** An unknown or repeated field is an error. No error quotes more than the start
-//! of the input.
+//! of the input. A request's lists and depth are measured before its values are built.
 
-use std::{collections::BTreeSet, fmt, sync::LazyLock};
+use std::{cell::Cell, collections::BTreeSet, fmt, sync::LazyLock};
 
+use model::json::Limits;
 use prost::Message;
 use prost_reflect::{DescriptorPool, DynamicMessage, MessageDescriptor, SerializeOptions};
-use serde::de::{self, Deserialize, Deserializer, MapAccess, SeqAccess, Visitor};
+use serde::de::{self, DeserializeSeed, Deserializer, MapAccess, SeqAccess, Visitor};
 use serde_json::Value;
 use thiserror::Error;
 
-use crate::DESCRIPTORS;
+use crate::{
+    DESCRIPTORS,
+    limits::{Field, Refused, Shape},
+};
 
 /// The longest cause in an error, in characters. A cause can quote the input.
 const CAUSE_CHARS_MAX: usize = 400;
@@ -75,13 +79,13 @@ pub fn from_protobuf(kind: MessageDescriptor, bytes: &[u8]) -> Result<Value, Jso
 /// Converts a JSON text to an encoded message. An empty text is a message without fields.
 ///
 /// # Errors
-/// When the text is not a message of that type. The error names the field.
+/// When the text is not a message of that type, or is over a limit. The error names the field.
 pub fn to_protobuf(kind: MessageDescriptor, text: &[u8]) -> Result<Vec<u8>, JsonError> {
     let text = text.strip_prefix("\u{feff}".as_bytes()).unwrap_or(text).trim_ascii_end();
     if text.is_empty() {
         return Ok(Vec::new());
     }
-    serde_json::from_slice::<DistinctFields>(text).map_err(cause)?;
+    survey(Shape::of_request(kind.name()), text)?;
     let mut reader = serde_json::Deserializer::from_slice(text);
     let mut track = serde_path_to_error::Track::new();
     let tracked = serde_path_to_error::Deserializer::new(&mut reader, &mut track);
@@ -98,24 +102,41 @@ fn cause(error: impl ToString) -> JsonError {
     JsonError(error.to_string())
 }
 
-/// Any JSON value in which no object has a field twice. The mapping accepts two spellings of a
-/// field, and would keep the last value.
-struct DistinctFields;
+/// Refuses a text that repeats a field or is over a limit. A list's own limit says the most.
+fn survey(shape: Option<&Shape>, text: &[u8]) -> Result<(), JsonError> {
+    let (over, mut reader) = (&Cell::new(None), serde_json::Deserializer::from_slice(text));
+    let read = Survey { field: None, shape, over }.deserialize(&mut reader);
+    over.take().map_or(Ok(()), |refused: Refused| Err(cause(refused)))?;
+    Limits::OPERATION.check(text).map_err(|over| cause(format_args!("the body {over}")))?;
+    read.and_then(|()| reader.end()).map_err(cause)
+}
 
-impl<'de> Deserialize<'de> for DistinctFields {
-    fn deserialize<D: Deserializer<'de>>(reader: D) -> Result<Self, D::Error> {
-        reader.deserialize_any(Self)
+/// Reads any JSON value in which no list is over its limit, and no object has a field twice. The
+/// mapping accepts two spellings of a field, and would keep the last value.
+#[derive(Clone, Copy)]
+struct Survey<'a> {
+    /// The field that has the value, and the shape of its message.
+    field: Option<&'a Field>,
+    shape: Option<&'a Shape>,
+    over: &'a Cell<Option<Refused>>,
+}
+
+impl<'de> DeserializeSeed<'de> for Survey<'_> {
+    type Value = ();
+
+    fn deserialize<D: Deserializer<'de>>(self, reader: D) -> Result<(), D::Error> {
+        reader.deserialize_any(self)
     }
 }
 
 macro_rules! accept {
     ($($method:ident($($kind:ty)?)),*) => {
-        $(fn $method<E: de::Error>(self $(, _: $kind)?) -> Result<Self, E> { Ok(self) })*
+        $(fn $method<E: de::Error>(self $(, _: $kind)?) -> Result<(), E> { Ok(()) })*
     };
 }
 
-impl<'de> Visitor<'de> for DistinctFields {
-    type Value = Self;
+impl<'de> Visitor<'de> for Survey<'_> {
+    type Value = ();
 
     fn expecting(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         formatter.write_str("a JSON value")
@@ -124,19 +145,32 @@ impl<'de> Visitor<'de> for DistinctFields {
     accept!(visit_unit(), visit_bool(bool), visit_str(&str));
     accept!(visit_i64(i64), visit_u64(u64), visit_f64(f64));
 
-    fn visit_seq<A: SeqAccess<'de>>(self, mut items: A) -> Result<Self, A::Error> {
-        while items.next_element::<Self>()?.is_some() {}
-        Ok(self)
+    fn visit_seq<A: SeqAccess<'de>>(self, mut items: A) -> Result<(), A::Error> {
+        let mut count = 0;
+        while items.next_element_seed(self)?.is_some() {
+            count += 1;
+            if let Some(Err(refused)) = self.field.map(|field| field.check(count)) {
+                self.over.set(Some(refused));
+                return Err(de::Error::custom("a list is over its limit"));
+            }
+        }
+        Ok(())
     }
 
-    fn visit_map<A: MapAccess<'de>>(self, mut fields: A) -> Result<Self, A::Error> {
+    fn visit_map<A: MapAccess<'de>>(self, mut fields: A) -> Result<(), A::Error> {
         let mut seen = BTreeSet::new();
-        while let Some((name, Self)) = fields.next_entry::<String, Self>()? {
+        while let Some(name) = fields.next_key::<String>()? {
+            let field = self.shape.and_then(|shape| shape.named(&name));
+            let value = Self { field, shape: field.map(|field| &field.inner), ..self };
+            fields.next_value_seed(value).inspect_err(|_| {
+                let under = |it: Refused| self.field.into_iter().fold(it, Refused::under);
+                self.over.set(self.over.take().map(under));
+            })?;
             if !seen.insert(name.replace('_', "").to_lowercase()) {
                 return Err(de::Error::custom(format_args!("the field `{name}` appears twice")));
             }
         }
-        Ok(self)
+        Ok(())
     }
 }
 
@@ -187,6 +221,6 @@ mod tests {
         .assert_eq(&texts.map(read).concat());
         let long = format!(r#"{{"{}": 1}}"#, "x".repeat(10_000));
         assert_eq!(read(&long).len(), CAUSE_CHARS_MAX + 1);
-        assert!(read(&"[".repeat(10_000)).contains("recursion limit"));
+        assert_eq!(read(&"[".repeat(10_000)), "the body is over its limit of 127 levels\n");
     }
 }

@@ -3,7 +3,8 @@
 //! This crate generates only the services; the messages are in `wire`. [`tls`] configures
 //! connections and [`client`] opens them. [`peer`] reads a node's identity from its certificate.
 //! [`sigv4`] signs and verifies client calls. [`shares`] and [`bodies`] limit the resources that
-//! clients can use, on this and the node's other listeners. [`json`] has the messages' JSON form.
+//! clients can use, on this and the node's other listeners. [`json`] has the messages' JSON form,
+//! and [`limits`] the limits of their lists.
 //!
 //! **Invariants.** There is no plaintext port. A server is verified against the cluster's CA before
 //! a byte is sent to it. Every message and every buffered body is bounded.
@@ -15,6 +16,7 @@ pub mod client;
 pub mod codec;
 mod compat;
 pub mod json;
+pub mod limits;
 pub mod node_tls;
 mod own_certificate;
 pub mod peer;

@@ -41,8 +41,10 @@ pub type Object = serde_json::Map<String, Value>;
 /// Parses a request body, which may start with a byte order mark.
 ///
 /// # Errors
-/// When the body is not a JSON object.
+/// When the body is not a JSON object, or is over a limit.
 pub fn parse_body(body: &[u8]) -> Result<Object, Error> {
+    let measured = model::json::Limits::OTHER.check(body);
+    measured.map_err(|over| Error::invalid_syntax(format!("the body {over}")))?;
     match serde_json::from_slice(body.strip_prefix(b"\xef\xbb\xbf").unwrap_or(body)) {
         Ok(Value::Object(object)) => Ok(object),
         Ok(_) => Err(Error::invalid_syntax("the body must be a JSON object")),

@@ -1,28 +1,18 @@
 """Every row of the table of operations, over HTTP and gRPC."""
 
-import base64
-import functools
 import itertools
 import re
-from types import SimpleNamespace
 
+import grpc
 import pytest
 from google.protobuf import json_format, message_factory
 from support import trail
-from support.agents import create_profile
 from support.check_clients import make_user, policy
 from support.client_requests import REPLICA, SERVICE
-from support.cluster import Credentials
-from support.cuts import cut, heal
-from support.operations import OPERATIONS_SERVICE, ROWS, over_grpc, over_http
+from support.operation_requests import CHECK, SERIALS, STATUSES, open_site, request
+from support.operations import OPERATIONS_SERVICE, ROWS, over_http
 from support.peer import Peer, schema
 
-READ_ONLY = "arn:aws:iam::aws:policy/ReadOnlyAccess"
-CHECK = {"principal": "arn:aws:iam::123456789012:user/ada", "action": "s3:Get", "resource": "*"}
-GRANT = {"subject": {"user": "ada", "member_of": "staff"}}
-SHOP = {"document": '{"Name": "shop", "Actions": [{"Name": "Read"}]}'}
-# Each call gets a number of its own, for the names that it uses up.
-SERIALS = itertools.count(770_000)
 # The values that differ between two equal calls.
 VOLATILE = re.compile(
     r"(\w*_ms|\w*[tT]oken|\w*[sS]ecret\w*|\w*(id|Id|ID)|url|free_bytes|\w*Date|eventTime|userAgent"
@@ -31,8 +21,6 @@ VOLATILE = re.compile(
 )
 # The actions of the IAM calls that an operation makes for its caller.
 MADE_CALLS = {"Query": ["iam:GetUser"], "ResolveConflict": ["iam:TagUser", "iam:UntagUser"]}
-# These get past their authorization, and then find nothing to act on.
-STATUSES = {"PreviewUndelete": 404, "RemoveNode": 404, "RetireCa": 400, "ExportHistory": 400}
 
 
 @pytest.fixture(scope="module")
@@ -42,25 +30,8 @@ def dev_environment():
 
 @pytest.fixture(scope="module")
 def site(cluster):
-    iam = cluster.iam(1, prefix="~all")
-    make_user(iam, "ada", {"Action": "s3:*"})
-    iam.create_group(GroupName="staff")
-    create_profile(iam, "web")
-    cut(cluster, 2)
-    for number in 1, 2:
-        tags = [{"Key": f"k{index}", "Value": str(number)} for index in range(12)]
-        cluster.iam(number).tag_user(UserName="ada", Tags=tags)
-    heal(cluster)
-    endpoint, root = cluster.endpoint(1), cluster.administrator
-    with Peer(cluster.node(1).data_dir, with_certificate=False) as peer:
-        yield SimpleNamespace(
-            cluster=cluster,
-            iam=iam,
-            local=cluster.iam(1),
-            http=functools.partial(over_http, endpoint),
-            grpc=functools.partial(over_grpc, peer, cluster.grpc(1)),
-            root=lambda name, fields=None: succeeded(over_http(endpoint, name, root, fields or {})),
-        )
+    with open_site(cluster) as site:
+        yield site
 
 
 @pytest.fixture(scope="module")
@@ -151,12 +122,28 @@ def test_a_replica_sends_the_caller_to_a_writer(site, name):
         (b"user=ada", "line 1"),
         (b"{}", "user name"),
         (b" ", "empty"),
+        pytest.param(b'{"user": ' + b"[" * 80_000, "limit of 127 levels", id="nested"),
         ('{"user": "ada"}'.encode("utf-16"), "UTF-8"),
     ],
 )
 def test_a_bad_request_names_its_cause(site, body, cause):
     status, error = site.http("DisableUser", site.cluster.administrator, body)
     assert status == 400 and cause in error["message"], error
+
+
+def test_a_refused_reason_names_the_character(site):
+    fields = request(site, "CreateGrant") | {"reason": "on\tcall"}
+    status, error = site.http("CreateGrant", site.cluster.administrator, fields)
+    assert status == 400 and "U+0009 at 3" in error["message"], error
+
+
+def test_a_grpc_client_may_compress_its_calls(site):
+    key = caller(site, ["writ:Check"])["checks"]
+    with Peer(site.cluster.node(1).data_dir, with_certificate=False) as peer:
+        check = CHECK | {"resource": "arn:aws:s3:::" + "a" * 1000}
+        options = {"metadata": [("authorization", f"Bearer {key}")], "timeout": 60}
+        stub = peer.stub(site.cluster.grpc(1), "Authorization/Check")
+        assert next(stub(iter([check]), compression=grpc.Compression.Gzip, **options)).allowed
 
 
 def test_what_can_is_exact_under_a_permissions_boundary(site):
@@ -241,115 +228,3 @@ def steady(value):
         return [steady(one) for one in value]
     numbered = r"(?<=access-request/)\w+|77\d{4}"
     return re.sub(numbered, "N", value) if isinstance(value, str) else value
-
-
-def succeeded(answer):
-    assert answer[0] == 200, answer
-    return answer[1]
-
-
-def pending_request(site, name=None):
-    """Returns the id of a new access request by this user, or else by a new one."""
-    if name is None:
-        name = f"n{next(SERIALS)}"
-        make_user(site.local, name, {"Action": "writ:RequestAccess"})
-    # A key of its own keeps this call out of the records that the test compares.
-    key = Credentials.of(site.local.create_access_key(UserName=name)["AccessKey"])
-    reply = succeeded(site.http("RequestAccess", key, request(site, "RequestAccess")))
-    site.local.delete_access_key(UserName=name, AccessKeyId=key.access_key_id)
-    return reply["request"]["id"]
-
-
-def request(site, name, requester=None):
-    """Returns a valid request, and creates the things that it acts on."""
-    root, serial = site.root, next(SERIALS)
-    fresh, lasting = f"n{serial}", GRANT | {"duration_seconds": 3600}
-    match name:
-        case "Check" | "Plan":
-            return CHECK
-        case "BatchCheck":
-            return {"checks": [CHECK]}
-        case "CompareTokens":
-            return dict.fromkeys(["one", "other"], root("ListConflicts")["consistency_token"])
-        case "WaitForPropagation":
-            return {"scope": "all"}
-        case "PreviewUndelete":
-            return {"filter": {"author": "user/ada", "since_ms": 1}}
-        case "ExportHistory":
-            return {"at": "now"}
-        case "CreateGrant":
-            return lasting
-        case "ExtendGrant" | "EndGrant":
-            root("CreateGrant", lasting)
-            return GRANT if name == "EndGrant" else lasting
-        case "DisableUser" | "EnableUser" | "ListCreatedCredentials" | "CreateApiKey":
-            site.local.create_user(UserName=fresh)
-            return {"user": fresh}
-        case "CreateSignInLink" | "UnlockUser" | "GetSignInStatus":
-            site.local.create_user(UserName=fresh)
-            return {"user": fresh}
-        case "SetMfaRequirement":
-            return {"required": False}
-        case "RequestAccess":
-            site.local.create_group(GroupName=fresh)
-            return {"group": fresh, "duration_seconds": 3600, "reason": "on call"}
-        case "ApproveAccessRequest" | "DenyAccessRequest" | "ListAccessRequests":
-            return {"id": pending_request(site)}
-        case "CancelAccessRequest":
-            # Cancelling needs no `Allow`, so the call that must fail names another user's request.
-            return {"id": pending_request(site, requester)}
-        case "RevokeApiKey":
-            site.local.create_user(UserName=fresh)
-            return {"user": fresh, "id": root("CreateApiKey", {"user": fresh})["key"]["id"]}
-        case "RevokeRoleSessions":
-            return {"role": "web"}
-        case "CreateJoinToken":
-            return {"role": "ROLE_REPLICA"}
-        case "RevokeJoinToken":
-            root("CreateJoinToken", {"role": "ROLE_REPLICA"})
-            return {"id": root("ListJoinTokens")["tokens"][0]["id"]}
-        case "ShowConflict" | "ResolveConflict":
-            first = {"id": root("ListConflicts")["conflicts"][0]["id"]}
-            return first if name == "ShowConflict" else first | {"choice": "1"}
-        case "PreviewConflictCause":
-            return {"id": root("ListConflictCauses")["causes"][0]["id"], "decision": "1"}
-        case "ResolveConflictCause":
-            token = f"keep.{'0' * 20}." + root("ListConflicts")["consistency_token"]
-            return {"id": "0" * 20, "decision": "keep", "preview_token": token}
-        case "WhoCan":
-            return {"action": "s3:GetObject", "resource": "*"}
-        case "WhatCan":
-            return {"principal": CHECK["principal"]}
-        case "CompareAccess":
-            return {"attachments": {"owner": {"user": "ada"}, "attach": [READ_ONLY]}}
-        case "RegisterInstance":
-            return {"name": fresh, "instance_profile": "web"}
-        case "RevokeInstance":
-            root("RegisterInstance", {"name": fresh, "instance_profile": "web"})
-            return {"name": fresh}
-        case "PutService":
-            return SHOP
-        case "AcceptFinding":
-            return {"id": "0" * 16, "reason": "intended", "duration_seconds": 60}
-        case "ReopenFinding":
-            return {"id": "0" * 16}
-        case "GetService" | "DeleteService":
-            root("PutService", SHOP)
-            return {"name": "shop"}
-        case "Query":
-            form = b"Action=GetUser&UserName=ada&Version=2010-05-08"
-            return {"form": base64.b64encode(form).decode()}
-        case "ApplyCompliancePreset":
-            return {"dry_run": True}
-        case "CreateAccount":
-            return {"account_id": f"000000{serial}"}
-        case "CreateRootLink":
-            return {"account_id": site.cluster.account_id}
-        case "RemoveNode" | "ListUnsharedWrites" | "ResubmitWrites":
-            return {"node": 99}
-        case "RotateKey":
-            return {"kind": "KEY_KIND_SESSION"}
-        case "RotateCa":
-            return {"delay_ms": 3_600_000}
-        case _:
-            return {}

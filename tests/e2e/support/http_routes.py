@@ -22,6 +22,7 @@ ROUTES = [
     "POST /access/v1/search/action",
     "POST /access/v1/search/resource",
     "POST /access/v1/search/subject",
+    "POST /v1/authenticate",
     "POST /v1/authorize",
     "POST /v1/check",
     "POST /v1/check/batch",

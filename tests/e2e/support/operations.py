@@ -84,11 +84,13 @@ def over_http(
 
 
 def over_grpc(
-    peer: Peer, address: str, rpc: str, credential: Credential, fields: Json
+    peer: Peer, address: str, rpc: str, credential: Credential, fields: Json | bytes
 ) -> tuple[int, Any]:
     """Returns the matching HTTP status, and the reply or the error. Findings come merged."""
     request = message_factory.GetMessageClass(schema()[1][rpc].input_type)()
-    body = json_format.ParseDict(fields, request).SerializeToString()
+    body = fields
+    if not isinstance(body, bytes):
+        body = json_format.ParseDict(body, request).SerializeToString()
     headers = _headers(credential, f"https://writ{path(rpc)}", len(body).to_bytes(5) + body)
     metadata = [(name.lower(), value) for name, value in headers.items()]
     replies = peer.stub(address, rpc)(iter([body]), timeout=120, metadata=metadata)

@@ -163,7 +163,12 @@ SHAPES = {
             "user_metadata": {},
         },
         outsider={"app_metadata": {}, "user_metadata": {"roles": ["support"]}},
-        refused=[{"is_anonymous": True}, {"header": {"alg": "HS256"}}],
+        refused=[
+            {"is_anonymous": True},
+            {"header": {"alg": "HS256"}},
+            # "OAuth 2.1 Server": the token of a third party's application.
+            {"client_id": ID, "scope": "email"},
+        ],
         accepted=[{"email": "", "phone": "+15550100"}],
         header={"alg": "ES256", "typ": "JWT"},
         key={"alg": "ES256", "key_ops": ["verify"]},

@@ -13,6 +13,10 @@ pub(super) struct Body(Map<String, Value>);
 
 impl Body {
     pub(super) fn parse(bytes: &[u8]) -> Result<Self, ApiError> {
+        model::json::Limits::OTHER.check(bytes).map_err(|over| ApiError {
+            code: CANNOT_PARSE,
+            ..ApiError::validation(format!("The body {over}"))
+        })?;
         serde_json::from_slice(bytes).map(Self).map_err(|error| {
             let cause =
                 if error.is_data() { "it has another type".to_owned() } else { error.to_string() };

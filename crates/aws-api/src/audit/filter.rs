@@ -19,12 +19,20 @@ const MEMBERS: [&str; 8] = [
     "Outcome",
 ];
 
-pub(super) fn is_valid(filter: &str) -> bool {
-    let is_known = |(name, value): (&String, &String)| {
-        MEMBERS.contains(&name.as_str())
-            && (name != "Outcome" || ["denied", "failed"].contains(&value.as_str()))
-    };
-    filter.len() <= BYTES_MAX && parse(filter).is_some_and(|members| members.iter().all(is_known))
+/// The error names the cause.
+pub(super) fn check(filter: &str) -> Result<(), String> {
+    if filter.len() > BYTES_MAX {
+        return Err(format!("The filter is over its limit of {BYTES_MAX} bytes"));
+    }
+    for (name, value) in parse(filter).ok_or("The filter must be a JSON object of strings")? {
+        if !MEMBERS.contains(&name.as_str()) {
+            return Err(format!("The members of a filter are {}", MEMBERS.join(", ")));
+        }
+        if name == "Outcome" && !["denied", "failed"].contains(&value.as_str()) {
+            return Err("The filter's Outcome must be denied or failed".to_owned());
+        }
+    }
+    Ok(())
 }
 
 /// `event` is the entry of `LookupEvents` for `record`.
@@ -87,9 +95,11 @@ mod tests {
 
     #[test]
     fn an_unknown_member_or_outcome_is_refused() {
-        assert!(is_valid(r#"{"Outcome":"denied","Username":"ada"}"#));
+        assert_eq!(check(r#"{"Outcome":"denied","Username":"ada"}"#), Ok(()));
+        let long = check(&format!(r#"{{"Username":"{}"}}"#, "a".repeat(3000)));
+        assert_eq!(long.unwrap_err(), "The filter is over its limit of 2000 bytes");
         for filter in [r#"{"User":"ada"}"#, r#"{"Outcome":"odd"}"#, r#"{"Username":1}"#, "[]"] {
-            assert!(!is_valid(filter), "{filter}");
+            assert!(check(filter).is_err(), "{filter}");
         }
     }
 }

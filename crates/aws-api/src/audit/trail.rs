@@ -258,10 +258,11 @@ impl Lookup {
             Some([one]) => {
                 let text = |name| one.get(name).and_then(Value::as_str).map(str::to_owned);
                 let pair = text("AttributeKey").zip(text("AttributeValue"));
-                let known = pair.filter(|(key, value)| {
-                    ATTRIBUTES.contains(&key.as_str())
-                        || (key == filter::KEY && filter::is_valid(value))
-                });
+                if let Some((_, value)) = pair.as_ref().filter(|(key, _)| key == filter::KEY) {
+                    filter::check(value).map_err(ApiError::invalid_lookup_attributes)?;
+                }
+                let known = pair
+                    .filter(|(key, _)| ATTRIBUTES.contains(&key.as_str()) || key == filter::KEY);
                 let wrong = || ApiError::invalid_lookup_attributes("There is no such attribute");
                 Some(known.ok_or_else(wrong)?)
             }

@@ -162,12 +162,8 @@ pub(crate) fn response(action: &str, result: Option<Value>, request_id: &str) ->
 
 /// Parses the JSON body of a request. The error names the cause and quotes no input.
 pub(crate) fn parse_body(body: &[u8]) -> Result<Value, String> {
-    serde_json::from_slice(body).map_err(|error| match error.to_string() {
-        cause if cause.starts_with("recursion limit") => {
-            "The body is nested deeper than the limit of 127 levels".to_owned()
-        }
-        cause => format!("The body is not JSON: {cause}"),
-    })
+    model::json::Limits::OTHER.check(body).map_err(|over| format!("The body {over}"))?;
+    serde_json::from_slice(body).map_err(|cause| format!("The body is not JSON: {cause}"))
 }
 
 #[cfg(test)]

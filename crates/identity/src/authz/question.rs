@@ -124,6 +124,23 @@ impl<'a> Question<'a> {
         self.compiled(identity, profile, |policies, base, request| policies.decision(base, request))
     }
 
+    /// Allows a principal that can act, unless it is denied both the question's action and one of
+    /// no service. A quarantine or a revocation of sessions denies both, and a rule about the
+    /// service's rows does not.
+    pub fn admission(&self, identity: &Identity, profile: &Profile) -> Verdict {
+        let asked = profile.asked();
+        if !profile.can_act {
+            return implicit(Layer::Identity).verdict;
+        }
+        if let Some(decision) = self.precluded(identity, &asked, &Context::new()) {
+            return decision.verdict;
+        }
+        let verdicts = [self.action, "no-service:Authenticate"]
+            .map(|action| Question { action, ..*self }.verdict(identity, profile));
+        let is_denied = verdicts.iter().all(|it| matches!(it, Verdict::ExplicitDeny { .. }));
+        if is_denied { verdicts[0] } else { Verdict::Allow }
+    }
+
     /// Runs the interpreter on the current state, and explains its decision.
     pub fn explain(&self, identity: &Identity, profile: &Profile) -> Explanation {
         self.interpret(identity, &profile.asked(), Explanation::bare, explain_own)

@@ -104,14 +104,35 @@ impl GrantDuration {
     }
 }
 
+impl Reason {
+    /// Parses a text. The error calls it `noun`, and names the character or the limit.
+    ///
+    /// # Errors
+    /// When the text is not one line within the limit.
+    pub fn parse_as(noun: &str, text: &str) -> Result<Self, String> {
+        text.parse().map_err(|_| {
+            let found = (1..).zip(text.chars()).find(|(_, c)| is_forbidden(*c));
+            let cause = match found {
+                Some((at, c)) => format!("the control character U+{:04X} at {at}", u32::from(c)),
+                None => text.chars().count().to_string(),
+            };
+            format!(
+                "{noun} must be one line of at most {REASON_CHARS_MAX} characters: it has {cause}"
+            )
+        })
+    }
+}
+
+/// The ranges are Unicode's line separators and its controls of the text direction.
+fn is_forbidden(c: char) -> bool {
+    c.is_control() || matches!(c, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
+}
+
 impl FromStr for Reason {
     type Err = GrantFault;
 
     fn from_str(text: &str) -> Result<Self, GrantFault> {
-        // Unicode's line separators and its controls of the text direction.
-        let steers = |c| matches!(c, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
-        let is_valid = text.chars().count() <= REASON_CHARS_MAX
-            && !text.contains(|c: char| c.is_control() || steers(c));
+        let is_valid = text.chars().count() <= REASON_CHARS_MAX && !text.contains(is_forbidden);
         is_valid.then(|| Self(text.to_owned())).ok_or(GrantFault::Reason)
     }
 }

@@ -48,7 +48,11 @@ pub(super) enum List {
     Array,
     /// A JSON array of strings.
     Json,
+    /// A JSON string, number or boolean, or an array of them.
+    JsonScalars,
     Relation(Arc<Relation>),
+    /// The only value of a relation, which is no list. It is NULL without a value.
+    OnlyItem(Arc<Relation>),
 }
 
 /// A table with one row for each value of a key, such as the shares of documents.
@@ -74,7 +78,8 @@ impl Column {
         Self { name: name.into(), kind, list: None }
     }
 
-    /// Returns its name, such as `orders.team`. For a relation, that is the condition key.
+    /// Returns its name, such as `orders.team`. For a relation, that is the condition key, and
+    /// `KEY[0]` for its only value.
     pub fn name(&self) -> &str {
         &self.name
     }
@@ -86,6 +91,11 @@ impl Column {
 
     /// Returns true if a row has one text for it, which SQL can compute.
     pub(super) fn has_text(&self) -> bool {
-        self.list.is_none() && !matches!(self.kind, ColumnType::Number | ColumnType::Time)
+        matches!(self.list, None | Some(List::OnlyItem(_)))
+            && !matches!(self.kind, ColumnType::Number | ColumnType::Time)
+    }
+
+    pub(super) fn is_json(&self) -> bool {
+        matches!(self.list, Some(List::Json | List::JsonScalars))
     }
 }

@@ -5,7 +5,6 @@
 
 use super::{
     Bound, Column, ColumnType, Filter, Number, PlanError, Planner, Test,
-    column::List,
     matching::Atom,
     patterns::{Value, equals_ignore_case},
 };
@@ -29,6 +28,10 @@ const FLOAT_DIGITS_MAX: usize = 15;
 impl Planner<'_> {
     /// Returns the rows in which the condition holds.
     pub(super) fn holds(self, condition: &Condition, bound: Bound) -> Filter {
+        self.by_count(patterns(condition), &|planner| planner.holds_by_key(condition, bound))
+    }
+
+    fn holds_by_key(self, condition: &Condition, bound: Bound) -> Filter {
         let values = match self.value(condition.key()) {
             Value::Unmapped => {
                 return Filter::Inexact(PlanError::UnmappedKey(condition.key().to_owned()));
@@ -73,7 +76,7 @@ impl Planner<'_> {
         let takes_one = condition.quantifier == Quantifier::One
             && !matches!(condition.test, condition::Test::Null(_));
         let is_unknown = Filter::any([
-            Filter::from(list.list == Some(List::Json)).and(|| Filter::Malformed(list.clone())),
+            Filter::from(list.is_json()).and(|| Filter::Malformed(list.clone())),
             Filter::from(takes_one).and(|| Filter::Several(list.clone())),
         ]);
         match bound {

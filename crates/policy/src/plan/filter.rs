@@ -43,7 +43,7 @@ pub enum Filter {
     Inexact(PlanError),
     /// An item of the list, other than NULL, passes the operand. There, the column is the item.
     Any(Column, Box<Filter>),
-    /// The column holds JSON other than `null` or an array of strings and nulls.
+    /// The column holds JSON that its type does not cover.
     Malformed(Column),
     /// The list has more than one item other than NULL.
     Several(Column),

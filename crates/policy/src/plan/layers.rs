@@ -5,7 +5,7 @@
 //! certain source in which every alternative allows. A `Deny` removes the rows for which it
 //! possibly applies.
 
-use std::{cell::LazyCell, slice};
+use std::{cell::LazyCell, collections::BTreeSet, slice};
 
 use super::{
     Bound, Filter, PlanError, Planner, Rows,
@@ -15,7 +15,9 @@ use crate::{
     Context, DECISION_STEPS_MAX, Effect, Layers, Privilege, Request, Source, Statement,
     budget::Budget,
     kubernetes::{self, Members},
-    needs_resource_policy, privilege,
+    needs_resource_policy,
+    pattern::Pattern,
+    privilege,
     statement::Resources,
 };
 
@@ -31,7 +33,7 @@ pub fn plan(
     context: &Context,
 ) -> Result<Filter, PlanError> {
     let budget = Budget::new(DECISION_STEPS_MAX);
-    let planner = Planner { rows, context, budget: &budget, chosen: None };
+    let planner = Planner { rows, context, budget: &budget, chosen: None, counts: &[] };
     let question = Question { planner, action, resource: &atoms(&rows.resource) };
     let filter = match &layers.resource {
         None => question.allowed(layers),
@@ -40,6 +42,32 @@ pub fn plan(
         Some(_) => question.needs_no_resource_policy().and(|| question.allowed(layers)),
     };
     if budget.is_exhausted() { Err(PlanError::TooManySteps) } else { filter.checked() }
+}
+
+/// Returns the resource keys, in lower case, that are unknown only because a strict `context` omits
+/// them, and that a statement about the action and some row uses.
+pub fn undeclared_keys(
+    layers: &Layers,
+    action: &str,
+    rows: &Rows,
+    context: &Context,
+) -> BTreeSet<String> {
+    let budget = Budget::new(DECISION_STEPS_MAX);
+    let planner = Planner { rows, context, budget: &budget, chosen: None, counts: &[] };
+    let resource = LazyCell::new(|| atoms(&rows.resource));
+    let mut all = BTreeSet::new();
+    let effects = [Effect::Deny, Effect::Allow].into_iter();
+    for statement in effects.flat_map(|effect| statements(layers.sources(), effect)) {
+        let conditions = statement.conditions.iter();
+        let patterns = conditions.clone().flat_map(|it| it.patterns()).chain(resources(statement));
+        let keys = conditions.map(|it| it.key()).chain(patterns.flat_map(Pattern::variables));
+        let mut keys = keys.filter(|key| context.is_undeclared(key)).peekable();
+        let question = || Question { planner, action, resource: &resource };
+        if keys.peek().is_some() && question().fits(statement, Bound::Possibly) != Filter::None {
+            all.extend(keys.map(str::to_owned));
+        }
+    }
+    all
 }
 
 /// An action on all rows.
@@ -183,24 +211,33 @@ impl Question<'_> {
     }
 
     fn applies(self, statement: &Statement, bound: Bound) -> Filter {
+        self.fits(statement, bound).and(|| conditions(self.planner, statement, bound))
+    }
+
+    /// Returns the rows that a statement names, if it names the action.
+    fn fits(self, statement: &Statement, bound: Bound) -> Filter {
         let Self { planner, action, resource } = self;
-        let names_resource = || match &statement.resources {
-            Resources::All => Filter::All,
-            Resources::Any(patterns) | Resources::AllBut(patterns) => {
-                let any = |bound| {
-                    Filter::any(patterns.iter().map(|one| planner.matches(one, resource, bound)))
-                };
-                if matches!(statement.resources, Resources::Any(_)) {
-                    any(bound)
-                } else {
-                    planner.negated(patterns, resource, bound, any)
-                }
+        let patterns = resources(statement);
+        let names_resource = |planner: Planner<'_>| {
+            let any = |bound| {
+                Filter::any(patterns.iter().map(|one| planner.matches(one, resource, bound)))
+            };
+            match &statement.resources {
+                Resources::All => Filter::All,
+                Resources::Any(_) => any(bound),
+                Resources::AllBut(_) => planner.negated(patterns, resource, bound, any),
             }
         };
         bound
             .of(statement.names_action(action, planner.scope()))
-            .and(names_resource)
-            .and(|| conditions(planner, statement, bound))
+            .and(|| planner.by_count(patterns, &names_resource))
+    }
+}
+
+fn resources(statement: &Statement) -> &[Pattern] {
+    match &statement.resources {
+        Resources::All => &[],
+        Resources::Any(patterns) | Resources::AllBut(patterns) => patterns,
     }
 }
 

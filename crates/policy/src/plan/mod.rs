@@ -36,7 +36,7 @@ use thiserror::Error;
 pub use self::{
     column::{Column, ColumnType, Relation},
     filter::{Filter, Number, Part, Test},
-    layers::plan,
+    layers::{plan, undeclared_keys},
     rows::{BadRows, Rows},
     sql::{Dialect, Sql},
 };
@@ -120,6 +120,15 @@ struct Planner<'a> {
     budget: &'a Budget,
     /// A variable's key, and one of its several values.
     chosen: Option<(&'a str, &'a str)>,
+    /// The keys of relations that are variables, each with the rows that the result is for.
+    counts: &'a [(&'a str, Count)],
+}
+
+/// The number of a relation's values in a row.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Count {
+    AtMostOne,
+    Several,
 }
 
 impl<'a> Planner<'a> {

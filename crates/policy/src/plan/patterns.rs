@@ -7,7 +7,7 @@
 use model::fold;
 
 use super::{
-    Bound, Column, ColumnType, Filter, PlanError, Planner, Test,
+    Bound, Column, ColumnType, Count, Filter, PlanError, Planner, Test,
     matching::{Atom, booleans, glob, has_values, literal, parts},
 };
 use crate::{
@@ -17,6 +17,8 @@ use crate::{
 
 /// The steps for each byte of a variable's value, so that the budget also bounds memory.
 const VARIABLE_STEPS: usize = 16;
+/// The steps for each division of the rows. Each relation in a test doubles their number.
+const DIVISION_STEPS: usize = 1024;
 
 /// The source of a condition key's value.
 pub(super) enum Value<'a> {
@@ -58,6 +60,36 @@ impl<'a> Planner<'a> {
             matches!(piece, Piece::Variable { key, .. }
                 if matches!(self.value(key), Value::Column(_) | Value::Unmapped))
         })
+    }
+
+    /// Applies `test` to the rows in which a relation that is a variable has several values, and
+    /// so is unknown, and then to the other rows.
+    pub(super) fn by_count(
+        self,
+        patterns: &[Pattern],
+        test: &dyn Fn(Planner<'_>) -> Filter,
+    ) -> Filter {
+        let is_open = |key: &&str| self.rows.only_item(key).is_some() && self.count(key).is_none();
+        let open = patterns.iter().flat_map(Pattern::variables).find(is_open);
+        let Some((key, Value::Column(list))) = open.map(|key| (key, self.value(key))) else {
+            return test(self);
+        };
+        if !self.budget.spend(DIVISION_STEPS) {
+            return Filter::None;
+        }
+        let [one, several] = [Count::AtMostOne, Count::Several].map(|count| {
+            let counts = &[self.counts, &[(key, count)]].concat();
+            Planner { counts, ..self }.by_count(patterns, test)
+        });
+        let has_several = || Filter::Several(list.clone());
+        if one == several {
+            return one;
+        }
+        Filter::any([(!has_several()).and(|| one), has_several().and(|| several)])
+    }
+
+    fn count(self, key: &str) -> Option<Count> {
+        self.counts.iter().find(|(own, _)| *own == key).map(|(_, count)| *count)
     }
 
     /// Returns the rows in which `text` matches. If the pattern ignores case, `text` must be one
@@ -175,10 +207,15 @@ impl<'a> Planner<'a> {
         'a: 'b,
     {
         let chosen = self.chosen.filter(|(list, _)| *list == key);
-        let text = match (self.value(key), default) {
+        let value = match (self.count(key), self.rows.only_item(key)) {
+            (Some(Count::Several), _) => Value::Context(&ContextValue::Unknown),
+            (Some(Count::AtMostOne), Some(item)) => Value::Column(item),
+            (Some(Count::AtMostOne) | None, _) => self.value(key),
+        };
+        let text = match (value, default) {
             _ if let Some((_, value)) = chosen => value,
             (Value::Column(column), _) if !column.has_text() => {
-                let place = "(a list, a number or a time must be the condition's key instead)";
+                let place = "(an array, a number or a time must be the condition's key instead)";
                 filled.refusal = Some(PlanError::Variable { column: column.name().into(), place });
                 return;
             }

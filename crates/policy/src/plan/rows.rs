@@ -43,6 +43,8 @@ pub struct Rows {
     pub(super) resource: Vec<Part>,
     /// The columns of condition keys, by folded key.
     keys: BTreeMap<String, Column>,
+    /// The only value of each relation, by folded key.
+    only_items: BTreeMap<String, Column>,
     /// Folded keys, or prefixes with a final `*`.
     absent: Vec<String>,
 }
@@ -89,7 +91,8 @@ impl Rows {
             }
         }
         let absent = absent.iter().map(|key| fold(key)).collect();
-        Ok(Self { resource: parse_template(template, &variables)?, keys, absent })
+        let resource = parse_template(template, &variables)?;
+        Ok(Self { resource, keys, only_items: BTreeMap::new(), absent })
     }
 
     /// Adds a condition key whose values are in the rows of another table.
@@ -112,7 +115,10 @@ impl Rows {
         }
         let kind = ColumnType::parse(if kind.is_empty() { "text" } else { kind });
         let kind = kind.ok_or_else(|| refuse("whose `type` is unknown or a list"))?;
-        let list = Some(List::Relation(Arc::new(relation)));
+        let relation = Arc::new(relation);
+        let (name, list) = (format!("{key}[0]").into(), Some(List::OnlyItem(relation.clone())));
+        self.only_items.insert(fold(key), Column { name, kind, list });
+        let list = Some(List::Relation(relation));
         let earlier = self.keys.insert(fold(key), Column { name: key.into(), kind, list });
         if earlier.is_some() || !key.contains(':') || self.absent.contains(&fold(key)) {
             return Err(refuse("which must be a condition key that no other field has"));
@@ -123,8 +129,16 @@ impl Rows {
     /// Returns all resources whose ARN begins with `prefix`. They have no keys of their own.
     pub fn under(prefix: &str) -> Self {
         let column = Column::new("rest", ColumnType::Text);
-        let resource = vec![Part::Text(prefix.to_owned()), variable(column)];
-        Self { resource, keys: BTreeMap::new(), absent: vec!["*".to_owned()] }
+        let mut rows = Self::only(prefix);
+        rows.resource.push(variable(column));
+        rows
+    }
+
+    /// Returns one resource, which has no keys of its own.
+    pub fn only(arn: &str) -> Self {
+        let (keys, only_items) = Default::default();
+        let (resource, absent) = (vec![Part::Text(arn.to_owned())], vec!["*".to_owned()]);
+        Self { resource, keys, only_items, absent }
     }
 
     /// Returns the condition keys that have a column, in lower case.
@@ -161,6 +175,10 @@ impl Rows {
         self.keys.get(key)
     }
 
+    pub(super) fn only_item(&self, key: &str) -> Option<&Column> {
+        self.only_items.get(key)
+    }
+
     /// Returns true if rows might have a key that has no column.
     pub(super) fn may_have(&self, key: &str) -> bool {
         facts::is_of_resource(key) && !self.absent.iter().any(|absent| covers(absent, key))
@@ -177,12 +195,13 @@ fn parse_types<'a>(
         let (item, list) = match kind.strip_suffix("[]") {
             Some(item) => (item, Some(List::Array)),
             None if kind == "json" => ("text", Some(List::Json)),
+            None if kind == "json_scalars" => ("text", Some(List::JsonScalars)),
             None => (kind.as_str(), None),
         };
         let Some(kind) = ColumnType::parse(item).map(|kind| (kind, list)) else {
             return refuse(
-                ", whose type must be text, integer, boolean, number, uuid, time, enum, json or \
-                 an array such as text[]",
+                ", whose type must be text, integer, boolean, number, uuid, time, enum, json, \
+                 json_scalars or an array such as text[]",
             );
         };
         if !columns.iter().any(|(_, column)| column == name) {

@@ -95,6 +95,8 @@ fn requester<T>(guard: &Guard, request: &Request<T>) -> Result<Requester, Status
     if let Some(AuthenticatedBy((caller, region))) =
         request.extensions().get::<AuthenticatedBy<(Caller, String)>>()
     {
+        // `writ dev run` does not see gRPC's calls, so it cannot tell when one polls.
+        guard.cluster.core.gate().get().inspect(|gate| gate.start_timing());
         let client = request.extensions().get::<rpc::peer::Client>();
         let peer = || request.remote_addr().map(|address| address.ip().to_canonical());
         let context = RequestContext {

@@ -163,6 +163,7 @@ pub(crate) fn refusal(
 /// Returns true for the paths of checks, plans and gateways.
 pub(crate) fn is_decision(path: &str) -> bool {
     matches!(path, "/v1/check" | "/v1/check/batch" | "/v1/authorize" | "/v1/plan")
+        || path == "/v1/authenticate"
         || Protocol::at(path).is_some()
 }
 

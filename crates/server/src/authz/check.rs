@@ -46,6 +46,15 @@ pub enum Subject {
 }
 
 impl Subject {
+    /// Stands for the credential of a whole batch, so that no check needs a copy of it.
+    pub(crate) fn shared() -> Self {
+        Self::Bearer(Secret::new(String::new()))
+    }
+
+    pub(super) fn is_shared(&self) -> bool {
+        matches!(self, Self::Bearer(token) if token.expose().is_empty())
+    }
+
     /// Returns the ARN or unique id that the requester gave.
     pub(crate) fn name(&self) -> Option<&str> {
         match self {

@@ -4,10 +4,13 @@
 //! and fresh and that the requester is authorized. No answer or refusal leaves before the data
 //! behind it is durable; `basis` tells when a check can ignore the writes that are not.
 
+mod authenticate;
 pub(crate) mod plan;
 mod subjects;
+mod undeclared;
 
 use std::{
+    slice,
     sync::{Arc, OnceLock},
     time::{Duration, Instant},
 };
@@ -97,12 +100,22 @@ impl Checks {
         requester: &Requester,
         checks: &[Check],
     ) -> Result<Served<Vec<Answer>>, Refusal> {
+        self.decide_for(requester, None, checks).await
+    }
+
+    /// As [`Self::decide`]. `shared` takes the place of each [`Subject::shared`].
+    pub(crate) async fn decide_for(
+        &self,
+        requester: &Requester,
+        shared: Option<&Subject>,
+        checks: &[Check],
+    ) -> Result<Served<Vec<Answer>>, Refusal> {
         limits::check_all(checks)?;
         self.admit(requester, checks.len())?;
         if checks.iter().any(|check| !check.consistency_token.is_empty()) {
             Box::pin(self.reach(checks)).await?;
         }
-        let mut pending = self.prepare(requester, CHECK, checks).await?.into_iter();
+        let mut pending = self.prepare(requester, CHECK, checks, shared).await?.into_iter();
         let explains = checks.iter().any(|check| check.detail == Detail::Explanation);
         let actions: &[&str] = if explains { &[CHECK, EXPLAIN] } else { &[CHECK] };
         let (mut answers, mut awaited_lsn) = (Vec::with_capacity(checks.len()), 0);
@@ -189,7 +202,7 @@ impl Checks {
     ) -> Result<Vec<NearMiss>, Refusal> {
         let explained = [Check { detail: Detail::Explanation, ..check.clone() }];
         let (pending, mut answers) =
-            (self.prepare(requester, CHECK, &explained).await?, Vec::new());
+            (self.prepare(requester, CHECK, &explained, None).await?, Vec::new());
         let decide = |call: Call<'_>| self.decide_slice(call, pending.into_iter(), &mut answers);
         self.look(requester, &[CHECK], decide)?.0?;
         Ok(match answers.pop().map(|answer| answer.decided) {
@@ -244,15 +257,29 @@ impl Checks {
         Ok(())
     }
 
+    async fn prepare_one<'a>(
+        &self,
+        requester: &Requester,
+        permission: &str,
+        check: &'a Check,
+        shared: Option<&'a Subject>,
+    ) -> Result<Ready<'a>, Refusal> {
+        let ready =
+            self.prepare(requester, permission, slice::from_ref(check), shared).await?.pop();
+        Ok(ready.expect("`prepare` returns one result for each check"))
+    }
+
     async fn prepare<'a>(
         &self,
         requester: &Requester,
         permission: &str,
         checks: &'a [Check],
+        shared: Option<&'a Subject>,
     ) -> Result<Vec<Ready<'a>>, Refusal> {
         let (mut ready, mut is_authorized) = (Vec::with_capacity(checks.len()), false);
         for (at, check) in checks.iter().enumerate() {
-            let known = self.known_subject(requester, check);
+            let given = shared.filter(|_| check.subject.is_shared()).unwrap_or(&check.subject);
+            let known = self.known_subject(requester, given, &check.action);
             if known.is_none() || check.resource_policy.is_some() {
                 // Only an authorized requester may cause the slow steps.
                 if !std::mem::replace(&mut is_authorized, true) {
@@ -267,7 +294,7 @@ impl Checks {
                 self.checker.resource_policy(check).map_err(|bad| bad.at(at, checks.len()))?;
             let subject = match known {
                 Some(subject) => subject,
-                None => Box::pin(self.verify_subject(requester, check)).await?,
+                None => Box::pin(self.verify_subject(requester, given, &check.action)).await?,
             };
             ready.push(Ready { check, subject, resource_policy });
         }

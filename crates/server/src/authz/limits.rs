@@ -1,7 +1,10 @@
 //! The size limits of a check. The node applies them before it reads any state.
 
 use aws_api::sigv4::ClientRequest;
-use rpc::CHECKS_MAX;
+use rpc::{
+    CHECKS_MAX,
+    limits::{CONTEXT_VALUES_MAX, HEADERS_MAX, KEYS_MAX},
+};
 
 use super::check::{Check, Refusal, Subject};
 use crate::authn::oidc::bearer::TOKEN_BYTES_MAX;
@@ -15,16 +18,10 @@ const ACTION_BYTES_MAX: usize = 256;
 const CONTEXT_KEY_BYTES_MAX: usize = 256;
 /// The longest value of a condition key, in bytes.
 const CONTEXT_VALUE_BYTES_MAX: usize = 2048;
-/// Values of all condition keys together, at most; a key without one counts as one.
-const CONTEXT_VALUES_MAX: usize = 5000;
-/// The keys in each of `context`, `absent` and `unknown`.
-const KEYS_MAX: usize = 200;
 /// The longest resource policy, in bytes. AWS's largest, a KMS key policy, has 32,768.
 const POLICY_BYTES_MAX: usize = 64 << 10;
 /// The method, URL and headers of a signed request together, in bytes.
 const REQUEST_BYTES_MAX: usize = 64 << 10;
-/// The headers of a signed request, at most.
-const HEADERS_MAX: usize = 200;
 
 /// An invalid field of one check.
 pub(crate) struct BadField {
@@ -100,6 +97,7 @@ pub(crate) fn check_fields<'a>(
     let mut count = 0;
     for (number, (key, values)) in (1..).zip(context) {
         within("context", number, KEYS_MAX, "keys")?;
+        // A key without a value counts as one.
         count += values.len().max(1);
         within("context", count, CONTEXT_VALUES_MAX, "values")?;
         within("context.key", key.len(), CONTEXT_KEY_BYTES_MAX, "bytes")?;

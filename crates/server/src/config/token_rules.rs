@@ -31,6 +31,8 @@ struct Entry {
     token_type: Option<String>,
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     claims: BTreeMap<String, String>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    absent_claims: Vec<String>,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     caller_verifies_cnf: bool,
 }
@@ -55,6 +57,11 @@ impl TokenRule {
         self.entry.caller_verifies_cnf
     }
 
+    /// Returns the same rule for the provider of that name in another account.
+    pub(crate) fn moved_to(&self, account: AccountId) -> Self {
+        Self { account, ..self.clone() }
+    }
+
     /// Returns the role that its tokens can stand for.
     pub(crate) fn role(&self) -> Option<&RoleName> {
         match &self.mapping {
@@ -75,7 +82,7 @@ impl TokenRule {
         media_type: &str,
         action: &str,
     ) -> Option<&'static str> {
-        let Entry { services, token_type, claims: required, .. } = &self.entry;
+        let Entry { services, token_type, claims: required, absent_claims, .. } = &self.entry;
         let has =
             |(name, value): (&String, _)| claims.get(name).is_some_and(|it| it.contains(value));
         let is_type =
@@ -88,6 +95,8 @@ impl TokenRule {
             Some("services")
         } else if !token_type.as_ref().is_none_or(is_type) {
             Some("token_type")
+        } else if absent_claims.iter().any(|name| claims.get(name).is_some()) {
+            Some("absent_claims")
         } else {
             (!required.iter().all(has)).then_some("claims")
         }
@@ -148,7 +157,11 @@ pub struct VisitorRule {
 impl VisitorRule {
     /// Returns the role of visitors, if the rule covers this account's checks of `action`.
     pub(crate) fn role(&self, account: AccountId, action: &str) -> Option<&RoleName> {
-        (self.account == account && has_service(&self.entry.services, action)).then_some(&self.role)
+        self.role_in_any_account(action).filter(|_| self.account == account)
+    }
+
+    pub(crate) fn role_in_any_account(&self, action: &str) -> Option<&RoleName> {
+        has_service(&self.entry.services, action).then_some(&self.role)
     }
 }
 

@@ -2,10 +2,12 @@
 //!
 //! **Invariants.** The lag counts from a transaction's own time, so a relay or a new stream adds
 //! none. A wait ends the lag of its transactions, but never a hold. The sender's window bounds the
-//! delayed bytes, because a delayed transaction is not acknowledged.
+//! delayed bytes, because a delayed transaction is not acknowledged. An endless lag becomes a timed
+//! one once a client may be polling unseen.
 
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
+    sync::{Arc, Mutex, PoisonError},
     time::Duration,
 };
 
@@ -23,6 +25,8 @@ const WAITS_MAX: usize = 4096;
 #[derive(Clone, Debug, Default, Deserialize, Serialize)]
 pub(crate) struct Faults {
     pub(crate) lag_ms: u64,
+    /// If true, the lag of a transaction runs out only after [`Gate::start_timing`].
+    pub(crate) is_endless: bool,
     pub(crate) is_held: bool,
     /// The ids of the nodes that are cut off.
     pub(crate) cut: BTreeSet<u32>,
@@ -33,20 +37,32 @@ struct Rule {
     faults: Faults,
     /// The transactions whose lag has ended early.
     expedited: VersionVector,
+    /// The transactions up to this time have a timed lag, even if the lag is endless.
+    timed_until_ms: u64,
+}
+
+/// A wait's need of other nodes.
+pub(crate) enum Need {
+    /// The nodes of the scope must get these transactions.
+    Delivery(Scope, VersionVector),
+    /// Every node must get every transaction so far, sooner or later.
+    Timing,
 }
 
 /// The rule that all of a node's streams follow.
 pub(crate) struct Gate {
     me: NodeId,
     rule: watch::Sender<Rule>,
-    waits: mpsc::Sender<(Scope, VersionVector)>,
+    waits: mpsc::Sender<Need>,
+    /// The transactions whose lag has run out.
+    ran_out: Arc<Mutex<VersionVector>>,
 }
 
 impl Gate {
     /// Returns an open gate, and the waits for which other nodes must expedite transactions.
-    pub(crate) fn new(me: NodeId) -> (Self, mpsc::Receiver<(Scope, VersionVector)>) {
+    pub(crate) fn new(me: NodeId) -> (Self, mpsc::Receiver<Need>) {
         let (waits, receiver) = mpsc::channel(WAITS_MAX);
-        (Self { me, rule: watch::Sender::default(), waits }, receiver)
+        (Self { me, rule: watch::Sender::default(), waits, ran_out: Arc::default() }, receiver)
     }
 
     /// Replaces the faults, and returns the earlier ones.
@@ -63,17 +79,32 @@ impl Gate {
         });
     }
 
-    pub(super) fn note_wait(&self, scope: &Scope, target: &VersionVector) {
+    pub(super) fn note_wait(&self, need: Need) {
         if self.rule.borrow().faults.lag_ms > 0 {
             // If the queue is full, this wait lasts for the lag.
-            let _full = self.waits.try_send((scope.clone(), target.clone()));
+            let _full = self.waits.try_send(need);
         }
+    }
+
+    /// Lets the lag of the transactions so far run out, for a client that may be polling.
+    pub(crate) fn start_timing(&self) {
+        self.rule.send_if_modified(|rule| {
+            rule.timed_until_ms = clock::wall().ms();
+            rule.faults.is_endless
+        });
+    }
+
+    /// Returns the transactions for which a client has waited, and those whose lag has run out.
+    pub(crate) fn passed(&self) -> [VersionVector; 2] {
+        let ran_out = self.ran_out.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        [self.rule.borrow().expedited.clone(), ran_out]
     }
 
     /// Returns the queue for one stream from `peer`.
     pub(crate) fn queue(&self, peer: NodeId) -> Queue {
         let (transactions, snapshot) = Default::default();
-        Queue { ends: [self.me, peer], rule: self.rule.subscribe(), transactions, snapshot }
+        let (rule, ran_out) = (self.rule.subscribe(), self.ran_out.clone());
+        Queue { ends: [self.me, peer], rule, ran_out, transactions, snapshot }
     }
 }
 
@@ -81,6 +112,7 @@ impl Gate {
 pub(crate) struct Queue {
     ends: [NodeId; 2],
     rule: watch::Receiver<Rule>,
+    ran_out: Arc<Mutex<VersionVector>>,
     /// By time in milliseconds, origin and sequence number. A resent transaction replaces itself.
     transactions: BTreeMap<(u64, NodeId, u64), v1::Batch>,
     /// A snapshot only replaces transactions that the log has trimmed, so it has no lag.
@@ -120,9 +152,8 @@ impl Queue {
             if let Some(frame) = self.take_due(now_ms) {
                 return frame;
             }
-            let first = self.transactions.keys().next().zip(self.lag_ms());
-            let pause =
-                first.map(|((made_ms, ..), lag_ms)| (made_ms + lag_ms).saturating_sub(now_ms));
+            let first = self.transactions.keys().next().and_then(|key| self.due_ms(key.0));
+            let pause = first.map(|due_ms| due_ms.saturating_sub(now_ms));
             tokio::select! {
                 Ok(()) = self.rule.changed() => {}
                 () = tokio::time::sleep(pause.map_or(Duration::MAX, Duration::from_millis)) => {}
@@ -131,19 +162,32 @@ impl Queue {
     }
 
     fn take_due(&mut self, now_ms: u64) -> Option<v1::Frame> {
-        let (lag_ms, rule) = (self.lag_ms()?, self.rule.borrow());
+        self.lag_ms()?;
+        let is_expedited = |dot| covers(&self.rule.borrow().expedited, &dot);
         let due = self.transactions.keys().copied().find(|&(made_ms, origin, seq)| {
-            made_ms + lag_ms <= now_ms || covers(&rule.expedited, &Dot::new(origin, seq))
+            self.due_ms(made_ms).is_some_and(|due_ms| due_ms <= now_ms)
+                || is_expedited(Dot::new(origin, seq))
         });
+        if let Some(dot) = due.map(|(_, origin, seq)| Dot::new(origin, seq))
+            && !is_expedited(dot)
+        {
+            advance(&mut self.ran_out.lock().unwrap_or_else(PoisonError::into_inner), dot);
+        }
         match due.and_then(|key| self.transactions.remove(&key)) {
             Some(batch) => Some(v1::Frame { frame: Some(Frame::Batch(batch)) }),
             None => self.snapshot.pop_front(),
         }
     }
 
+    /// Returns the end of a transaction's lag, if it has one.
+    fn due_ms(&self, made_ms: u64) -> Option<u64> {
+        let (lag_ms, rule) = (self.lag_ms()?, self.rule.borrow());
+        (!rule.faults.is_endless || made_ms <= rule.timed_until_ms).then_some(made_ms + lag_ms)
+    }
+
     /// Returns `None` while nothing may pass. A paused peer has not closed a cut link yet.
     fn lag_ms(&self) -> Option<u64> {
-        let Faults { lag_ms, is_held, cut } = &self.rule.borrow().faults;
+        let Faults { lag_ms, is_held, cut, .. } = &self.rule.borrow().faults;
         (!is_held && !self.ends.iter().any(|node| cut.contains(&node.0))).then_some(*lag_ms)
     }
 }
@@ -167,6 +211,15 @@ mod tests {
         assert_eq!([queue.admit(batch(1)), queue.admit(batch(2))], [None, None]);
         gate.expedite(&Dot::new(NodeId(2), 1).into());
         assert_eq!([100, 100].map(|ms| queue.take_due(ms)), [Some(batch(1)), None]);
+    }
+
+    #[test]
+    fn an_endless_lag_runs_out_only_once_it_is_timed() {
+        let (gate, mut queue) = gate(Faults { lag_ms: 50, is_endless: true, ..Faults::default() });
+        assert_eq!([queue.admit(batch(1)), queue.take_due(u64::MAX)], [None, None]);
+        gate.start_timing();
+        assert_eq!([149, 150].map(|ms| queue.take_due(ms)), [None, Some(batch(1))]);
+        assert_eq!(gate.passed()[1], Dot::new(NodeId(2), 1).into());
     }
 
     #[test]

@@ -48,7 +48,7 @@ pub use super::{
 };
 use super::{
     feed::{Feed, Saved},
-    gate::Gate,
+    gate::{Gate, Need},
     vitals::Vitals,
 };
 use crate::{
@@ -385,6 +385,9 @@ impl Core {
     /// When the node is stopping.
     pub async fn wait(&self, request: WaitRequest) -> Result<Wait, Stopping> {
         self.expedite_in(&request.scope, &request.token);
+        if let Some(gate) = self.gate().get().filter(|_| request.stage == node::Stage::Stable) {
+            gate.note_wait(Need::Timing);
+        }
         let ticket = self.ticket();
         let (progress, progress_seen) = watch::channel(Vec::new());
         let (outcome, outcome_seen) = oneshot::channel();
@@ -496,7 +499,7 @@ impl Core {
     /// The same at the nodes of a scope.
     pub(crate) fn expedite_in(&self, scope: &Scope, target: &VersionVector) {
         if let Some(gate) = self.gate().get() {
-            gate.note_wait(scope, target);
+            gate.note_wait(Need::Delivery(scope.clone(), target.clone()));
         }
     }
 

@@ -5,7 +5,7 @@ use identity::{
     iam::{
         access_request::{self, Decision, RequestAccess},
         own_access,
-        timed::{GrantDuration, REASON_CHARS_MAX, Reason},
+        timed::{GrantDuration, Reason},
     },
 };
 use serde_json::{Value, json};
@@ -88,6 +88,5 @@ async fn change(
 }
 
 fn line(noun: &str, text: &str) -> Result<Reason, Error> {
-    let limit = || format!("the {noun} must be one line of at most {REASON_CHARS_MAX} characters");
-    text.parse().map_err(|_| Error::invalid(limit()))
+    Reason::parse_as(&format!("the {noun}"), text).map_err(Error::invalid)
 }

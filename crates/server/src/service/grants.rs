@@ -9,7 +9,7 @@ use identity::{
     iam::{
         attachment::Edge,
         group::Membership,
-        timed::{self, Grant, GrantDuration, Subject},
+        timed::{self, Grant, GrantDuration, Reason, Subject},
     },
 };
 use serde_json::{Value, json};
@@ -73,7 +73,7 @@ fn grant(request: v1::GrantRequest) -> Result<(Box<Grant>, Value), Error> {
     let v1::GrantRequest { subject: given, duration_seconds, reason: text } = request;
     let (subject, mut parameters) = subject(given)?;
     let duration = GrantDuration::new(duration_seconds).map_err(Error::invalid)?;
-    let reason = text.parse().map_err(Error::invalid)?;
+    let reason = Reason::parse_as("a grant's reason", &text).map_err(Error::invalid)?;
     parameters["durationSeconds"] = duration_seconds.into();
     parameters["reason"] = text.into();
     Ok((Box::new(Grant { subject, duration, reason }), parameters))

@@ -8,6 +8,8 @@
 
 #[cfg(test)]
 mod reference;
+#[cfg(test)]
+mod schemas;
 mod table;
 
 use std::sync::Arc;
@@ -114,6 +116,7 @@ impl Row {
     }
 }
 
-fn decode<M: Message + Default>(bytes: &[u8]) -> Result<M, Error> {
+fn decode<M: Message + Default>(message: &str, bytes: &[u8]) -> Result<M, Error> {
+    rpc::limits::check(message, bytes).map_err(Error::invalid)?;
     M::decode(bytes).map_err(Error::invalid)
 }

@@ -25,9 +25,9 @@ use super::{
 use crate::cluster::read_barrier;
 
 /// The most steps of one call.
-pub(crate) const STEPS_MAX: usize = 100;
+pub(crate) const STEPS_MAX: usize = rpc::limits::UNDELETE_STEPS_MAX;
 /// The most entities of a filter, and of one page.
-const ENTITIES_MAX: usize = 1_000;
+const ENTITIES_MAX: usize = rpc::limits::DELETED_ENTITIES_MAX;
 
 pub(crate) async fn list(
     call: Call,

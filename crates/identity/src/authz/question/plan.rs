@@ -3,17 +3,19 @@
 //! **Invariants.** A plan gets the layers and the context that the check of each row would get,
 //! apart from the keys that have a column. So a column cannot set a key that a check would ignore.
 
+use std::collections::BTreeSet;
+
 use model::fold;
 use policy::{
-    Layers,
-    plan::{Filter, PlanError, Rows, plan},
+    Context, Layers,
+    plan::{Filter, PlanError, Rows, plan, undeclared_keys},
 };
 
 use super::{CREDENTIAL_KEYS, Question};
 use crate::{
     Identity, Profile,
     authz::{
-        check::is_derived,
+        check::{Asked, is_derived},
         effective::{everything, layers},
         node_keys::{RESOURCE_KEYS, is_node_key},
         profile::Needed,
@@ -48,10 +50,7 @@ impl Question<'_> {
             return Ok(Filter::None);
         }
         let asked = profile.asked();
-        // A strict context must leave the keys that have a column to the rows.
-        let mapped = rows.keys().filter(|key| !key.ends_with('*')).map(str::to_owned);
-        let absent_keys = &Vec::from_iter(mapped.chain(self.absent_keys.iter().cloned()));
-        let context = &Question { absent_keys, ..*self }.context(identity, &asked, Needed::ALL);
+        let context = &self.shared_context(identity, &asked, &rows);
         if let Some(decision) = self.without_policies(identity, &asked, context) {
             return Ok(decision.is_allowed().into());
         }
@@ -69,6 +68,33 @@ impl Question<'_> {
             return Err(PlanError::VariableAccount);
         }
         plan(&layers, self.action, &rows, context)
+    }
+
+    /// Returns the resource keys, in lower case, that a strict question omits although the
+    /// principal's policies use them for its action on some row.
+    pub fn undeclared_keys(
+        &self,
+        identity: &Identity,
+        profile: &Profile,
+        rows: &Rows,
+    ) -> BTreeSet<String> {
+        let asked = profile.asked();
+        let context = &self.shared_context(identity, &asked, rows);
+        let find = |layers: &Layers| undeclared_keys(layers, self.action, rows, context);
+        match profile.policies(self.now) {
+            Some((_, sources)) => find(&sources.layers),
+            None => {
+                layers(identity, &asked.caller, self.now).as_ref().map(find).unwrap_or_default()
+            }
+        }
+    }
+
+    /// Returns the keys that are equal for all rows.
+    fn shared_context(&self, identity: &Identity, asked: &Asked, rows: &Rows) -> Context {
+        // A strict context must leave the keys that have a column to the rows.
+        let mapped = rows.keys().filter(|key| !key.ends_with('*')).map(str::to_owned);
+        let absent_keys = &Vec::from_iter(mapped.chain(self.absent_keys.iter().cloned()));
+        Question { absent_keys, ..*self }.context(identity, asked, Needed::ALL)
     }
 
     /// Refuses a column for a key whose value a check would take from elsewhere.

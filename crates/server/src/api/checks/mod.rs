@@ -5,8 +5,9 @@ mod changes;
 mod plan;
 mod reply;
 mod request;
+mod values;
 
-use std::sync::Arc;
+use std::{slice, sync::Arc};
 
 use aws_api::ApiError;
 use bytes::Bytes;
@@ -15,7 +16,7 @@ use http_body_util::Full;
 use hyper::body::Incoming;
 use tracing::Instrument as _;
 
-use self::request::Call;
+use self::{reply::Answers, request::Call};
 use super::{
     edge::{
         callers::Callers,
@@ -28,7 +29,7 @@ use super::{
 };
 use crate::{
     audit::record::Action,
-    authz::checks::Checks,
+    authz::checks::{Check, Checks, Refusal, Requester, Served, Subject},
     service::{call::WRIT, waits},
 };
 
@@ -54,6 +55,7 @@ impl ChecksHttp {
             "/v1/check" => ("Check", request::check),
             "/v1/check/batch" => ("BatchCheck", request::batch),
             "/v1/authorize" => ("Authorize", request::authorize),
+            "/v1/authenticate" => ("Authenticate", request::authenticate),
             "/v1/plan" => ("Plan", plan::request),
             "/v1/wait" => ("Wait", request::wait),
             changes::PATH => {
@@ -68,6 +70,18 @@ impl ChecksHttp {
         let code = answer.as_ref().map_or_else(|error| error.code, |_| "ok");
         observation.finish(self.callers.metrics(), code);
         answer.map_or_else(|error| json_error(&error), |body| json_response(200, body))
+    }
+
+    async fn decide(
+        &self,
+        requester: &Requester,
+        shared: Option<&Subject>,
+        checks: &[Check],
+    ) -> Result<Answers, Refusal> {
+        let served = self.checks.decide_for(requester, shared, checks).await?;
+        let undeclared =
+            self.checks.undeclared_keys(requester, shared, (checks, &served.value)).await;
+        Ok(Answers { served, undeclared })
     }
 
     async fn answer(
@@ -86,9 +100,15 @@ impl ChecksHttp {
         let mut call = parse(body)?;
         call.add_token(&tokens(parts).unwrap_or_default());
         Ok(match call {
-            Call::One(check) => reply::one(&check, self.checks.decide(&requester, &check).await?),
-            Call::Batch(checks) => {
-                reply::batch(&checks, self.checks.decide(&requester, &checks).await?)
+            Call::One(check) => reply::one(&check, self.decide(&requester, None, &check).await?),
+            Call::Batch(checks, shared) => {
+                reply::batch(&checks, self.decide(&requester, shared.as_ref(), &checks).await?)
+            }
+            Call::Authenticate(check) => {
+                let Served { value, consistency_token, staleness_ms } =
+                    Box::pin(self.checks.authenticate(&requester, &check)).await?;
+                let served = Served { value: vec![value], consistency_token, staleness_ms };
+                reply::one(slice::from_ref(&check), Answers { served, undeclared: None })
             }
             Call::Plan(request) => {
                 let (check, options) = *request;

@@ -3,18 +3,15 @@
 //! **Invariants.** An unknown field is an error, and a repeated member of `columns` is too: either
 //! could drop a `Deny` from the filter.
 
-use std::{collections::BTreeMap, fmt};
-
 use aws_api::ApiError;
-use serde::{
-    Deserialize, Deserializer, Serialize, Serializer,
-    de::{MapAccess, Visitor},
-    ser::SerializeMap as _,
-};
+use serde::{Deserialize, Serialize, Serializer, ser::SerializeMap as _};
 use serde_json::{Value, json};
 use wire::v1::{self, plan_part};
 
-use super::request::{Call, Entries, Item, Signed, parse};
+use super::{
+    request::{Call, Item, Signed, parse},
+    values::{Columns, Entries, Keys, List, Members, Tests, Whole},
+};
 use crate::{api::edge::plan_messages::Options, authz::check::Refusal};
 
 #[derive(Deserialize)]
@@ -25,18 +22,18 @@ struct Body {
     bearer_token: Option<String>,
     action: String,
     resource: String,
-    context: Option<Entries>,
+    context: Option<Entries<Keys>>,
     resource_account: Option<String>,
     consistency_token: Option<String>,
-    wait_ms: Option<u32>,
-    columns: Option<Members<String>>,
-    types: Option<Members<String>>,
-    relations: Option<Members<Relation>>,
+    wait_ms: Option<Whole>,
+    columns: Option<Members<String, Columns>>,
+    types: Option<Members<String, Columns>>,
+    relations: Option<Members<Relation, Columns>>,
     strict: Option<bool>,
-    unknown: Option<Vec<String>>,
-    absent: Option<Vec<String>>,
+    unknown: Option<List<String, Keys>>,
+    absent: Option<List<String, Keys>>,
     dialect: Option<String>,
-    first_parameter: Option<u32>,
+    first_parameter: Option<Whole>,
 }
 
 #[derive(Default, Deserialize)]
@@ -49,7 +46,7 @@ struct Relation {
     key: String,
     references: String,
     #[serde(default)]
-    r#where: BTreeMap<String, String>,
+    r#where: Members<String, Tests>,
 }
 
 #[derive(Serialize)]
@@ -64,6 +61,8 @@ struct Reply<'a> {
     principal: &'a str,
     #[serde(skip_serializing_if = "Option::is_none")]
     error: Option<Value>,
+    #[serde(skip_serializing_if = "<[_]>::is_empty")]
+    undeclared_keys: &'a [String],
     consistency_token: &'a str,
     staleness_ms: u64,
 }
@@ -85,15 +84,16 @@ pub(super) fn request(body: &[u8]) -> Result<Call, ApiError> {
         ..Item::default()
     };
     let relation = |(name, Relation { table, column, r#type, key, references, r#where })| {
+        let r#where = r#where.0.into_iter().collect();
         (name, v1::PlanRelation { table, column, r#type, key, references, r#where })
     };
     let options = Options {
         columns: body.columns.unwrap_or_default().0,
         types: body.types.unwrap_or_default().0,
         relations: body.relations.unwrap_or_default().0.into_iter().map(relation).collect(),
-        absent: body.absent.unwrap_or_default(),
+        absent: body.absent.unwrap_or_default().0,
         dialect: body.dialect,
-        first_parameter: body.first_parameter,
+        first_parameter: body.first_parameter.map(|first| first.0),
     };
     Ok(Call::Plan(Box::new((item.into_check().map_err(Refusal::from)?, options))))
 }
@@ -112,6 +112,7 @@ pub(super) fn reply(reply: &v1::PlanReply) -> Vec<u8> {
         parameters: has_sql.then_some(&reply.parameters),
         principal: &reply.principal,
         error: (!reply.error_code.is_empty()).then(error),
+        undeclared_keys: &reply.undeclared_keys,
         consistency_token: &reply.consistency_token,
         staleness_ms: reply.staleness_ms,
     };
@@ -161,30 +162,5 @@ impl Serialize for Part<'_> {
             plan_part::Part::Column(column) => ("column", column),
         });
         serializer.collect_map(part.into_iter().chain(if_null.iter().map(|text| ("if_null", text))))
-    }
-}
-
-/// An object that keeps repeated members.
-#[derive(Default)]
-struct Members<T>(Vec<(String, T)>);
-
-impl<'de, T: Deserialize<'de>> Deserialize<'de> for Members<T> {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        deserializer.deserialize_map(Self(Vec::new()))
-    }
-}
-
-impl<'de, T: Deserialize<'de>> Visitor<'de> for Members<T> {
-    type Value = Self;
-
-    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("an object")
-    }
-
-    fn visit_map<A: MapAccess<'de>>(mut self, mut map: A) -> Result<Self, A::Error> {
-        while let Some(member) = map.next_entry()? {
-            self.0.push(member);
-        }
-        Ok(self)
     }
 }

@@ -26,16 +26,25 @@ struct Statement {
 /// The text of a reply to checks. Serde would escape every field name of every result again.
 struct Text(String);
 
-pub(super) fn one(check: &[Check], served: Served<Vec<Answer>>) -> Vec<u8> {
+pub(super) struct Answers {
+    pub(super) served: Served<Vec<Answer>>,
+    /// The position of one check, and its undeclared keys.
+    pub(super) undeclared: Option<(usize, Vec<String>)>,
+}
+
+pub(super) fn one(check: &[Check], Answers { served, undeclared }: Answers) -> Vec<u8> {
     let mut text = Text(String::with_capacity(RESULT_BYTES));
     check.iter().zip(served.value).for_each(|(check, answer)| text.open_result(check, answer));
+    text.undeclared_keys(0, undeclared.as_ref());
     text.close(&served.consistency_token, served.staleness_ms)
 }
 
-pub(super) fn batch(checks: &[Check], served: Served<Vec<Answer>>) -> Vec<u8> {
+pub(super) fn batch(checks: &[Check], Answers { served, undeclared }: Answers) -> Vec<u8> {
     let mut text = Text(String::with_capacity(checks.len() * RESULT_BYTES));
-    text.raw(r#"{"results":"#).list(checks.iter().zip(served.value), |text, (check, answer)| {
+    let results = checks.iter().zip(served.value).enumerate();
+    text.raw(r#"{"results":"#).list(results, |text, (at, (check, answer))| {
         text.open_result(check, answer);
+        text.undeclared_keys(at, undeclared.as_ref());
     });
     text.close(&served.consistency_token, served.staleness_ms)
 }
@@ -86,6 +95,12 @@ impl Text {
         }
         if let Some(message) = reply.explanation {
             self.raw(r#","explanation":"#).value(&explanation(message));
+        }
+    }
+
+    fn undeclared_keys(&mut self, at: usize, found: Option<&(usize, Vec<String>)>) {
+        if let Some((_, keys)) = found.filter(|(own, keys)| *own == at && !keys.is_empty()) {
+            self.raw(r#","undeclared_keys":"#).value(&json!(keys));
         }
     }
 

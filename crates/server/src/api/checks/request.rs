@@ -3,34 +3,30 @@
 //! **Invariants.** An unknown field is an error, because a misspelt `resource_policy` or `context`
 //! could otherwise turn a deny into an allow. Parsing never recurses on the input.
 
-use std::fmt;
-
 use aws_api::ApiError;
-use serde::{
-    Deserialize, Deserializer,
-    de::{Error as _, MapAccess, Visitor},
-};
+use serde::Deserialize;
 use serde_json::value::RawValue;
 use wire::v1;
 
+use super::values::{Checks, Entries, Headers, Keys, List, OVER_LIMIT, Whole, scalar};
 use crate::{
     api::edge::{check_messages, plan_messages::Options},
     authz::{
-        check::{Check, Refusal},
+        check::{Check, Refusal, Subject},
         limits::{self, BadField},
     },
 };
 
 /// An error repeats at most this many characters, because it can quote the input.
 const MESSAGE_CHARS_MAX: usize = 400;
-const VALUE_SHAPE: &str =
-    "must be a string, number or boolean, or a list of them: the nesting limit is one list";
 
 /// A parsed request.
 pub(super) enum Call {
     /// Exactly one check.
     One(Vec<Check>),
-    Batch(Vec<Check>),
+    /// With the credential that each [`Subject::shared`] stands for.
+    Batch(Vec<Check>, Option<Subject>),
+    Authenticate(Box<Check>),
     Plan(Box<(Check, Options)>),
     Wait(v1::WaitRequest),
 }
@@ -39,9 +35,10 @@ impl Call {
     /// Adds a token for the whole call. The node reaches all tokens before it decides any check.
     pub(super) fn add_token(&mut self, token: &str) {
         let own = match self {
-            Self::One(checks) | Self::Batch(checks) => {
+            Self::One(checks) | Self::Batch(checks, _) => {
                 checks.first_mut().map(|check| &mut check.consistency_token)
             }
+            Self::Authenticate(check) => Some(&mut check.consistency_token),
             Self::Plan(plan) => Some(&mut plan.0.consistency_token),
             Self::Wait(wait) => Some(&mut wait.consistency_token),
         };
@@ -78,33 +75,50 @@ pub(super) fn batch(body: &[u8]) -> Result<Call, ApiError> {
     let (action, resource) = ("*".to_owned(), "*".to_owned());
     let shared = Item { principal, request, bearer_token, action, resource, ..Item::default() };
     let shared = shared.has_subject().then(|| {
-        // Each check gets a copy, so the limits come first.
         shared.into_check().and_then(|check| limits::check_one(&check).map(|()| check.subject))
     });
     let shared = shared.transpose().map_err(Refusal::from)?;
-    let mut call = Call::Batch(check_messages::all(checks, |item| match &shared {
+    let checks = check_messages::all(checks.0, |item| match &shared {
         // An empty subject is a mistake, and must not become the batch's.
-        Some(subject) if !item.has_subject() => {
-            let named = Item { principal: Some("*".to_owned()), ..item };
-            Ok(Check { subject: subject.clone(), ..named.into_check()? })
+        Some(given) if !item.has_subject() => {
+            let subject = if given.name().is_some() { given.clone() } else { Subject::shared() };
+            Ok(Check { subject, ..Item { principal: Some("*".to_owned()), ..item }.into_check()? })
         }
         Some(_) | None => item.into_check(),
-    })?);
+    })?;
+    let mut call = Call::Batch(checks, shared);
     call.add_token(&consistency_token.unwrap_or_default());
     Ok(call)
+}
+
+pub(super) fn authenticate(body: &[u8]) -> Result<Call, ApiError> {
+    let body: Authentication = parse(body)?;
+    let item = Item {
+        principal: body.principal,
+        request: body.request,
+        bearer_token: body.bearer_token,
+        action: check_messages::authentication_action(&body.service).map_err(Refusal::from)?,
+        resource: "*".to_owned(),
+        context: body.context,
+        consistency_token: body.consistency_token,
+        wait_ms: body.wait_ms,
+        ..Item::default()
+    };
+    Ok(Call::Authenticate(Box::new(item.into_check().map_err(Refusal::from)?)))
 }
 
 pub(super) fn wait(body: &[u8]) -> Result<Call, ApiError> {
     let Wait { consistency_token, scope, stage, timeout_ms } = parse(body)?;
     let stage = format!("STAGE_{}", stage.as_deref().unwrap_or("visible").to_ascii_uppercase());
     let stage = v1::Stage::from_str_name(&stage).ok_or_else(|| {
-        ApiError::invalid_input("`stage` must be received, durable, visible, confirmed or stable")
+        let stages = "received, durable, visible, confirmed, stable or archived";
+        ApiError::invalid_input(format!("`stage` must be {stages}"))
     })?;
     Ok(Call::Wait(v1::WaitRequest {
         consistency_token: consistency_token.unwrap_or_default(),
         scope: scope.unwrap_or_else(|| "all".to_owned()),
         stage: stage.into(),
-        timeout_ms: timeout_ms.unwrap_or_default(),
+        timeout_ms: timeout_ms.unwrap_or_default().0,
     }))
 }
 
@@ -121,6 +135,12 @@ pub(super) fn parse<'a, T: Deserialize<'a>>(body: &'a [u8]) -> Result<T, ApiErro
         let tracked = serde_path_to_error::deserialize::<_, T>(&mut again).err();
         let message = match tracked.map(|error| error.path().to_string()).as_deref() {
             None | Some("." | "?") => format!("The body is not valid: {error}"),
+            Some(path) if error.to_string().starts_with(OVER_LIMIT) => {
+                format!(
+                    "`{path}` {}",
+                    error.to_string().split(" at line").next().unwrap_or_default()
+                )
+            }
             Some(path) => format!("`{path}`: {error}"),
         };
         ApiError::invalid_input(
@@ -145,15 +165,15 @@ pub(super) struct Item<'a> {
     pub(super) bearer_token: Option<String>,
     pub(super) action: String,
     pub(super) resource: String,
-    pub(super) context: Option<Entries>,
+    pub(super) context: Option<Entries<Keys>>,
     #[serde(borrow)]
     pub(super) resource_policy: Option<&'a RawValue>,
     pub(super) resource_account: Option<String>,
     pub(super) consistency_token: Option<String>,
-    pub(super) wait_ms: Option<u32>,
+    pub(super) wait_ms: Option<Whole>,
     pub(super) strict: Option<bool>,
-    pub(super) absent: Option<Vec<String>>,
-    pub(super) unknown: Option<Vec<String>>,
+    pub(super) absent: Option<List<String, Keys>>,
+    pub(super) unknown: Option<List<String, Keys>>,
     pub(super) explain: Option<bool>,
     pub(super) verdict_only: Option<bool>,
 }
@@ -163,7 +183,7 @@ pub(super) struct Item<'a> {
 pub(super) struct Signed {
     method: String,
     url: String,
-    headers: Option<Entries>,
+    headers: Option<Entries<Headers>>,
     body_sha256: Option<String>,
 }
 
@@ -171,7 +191,7 @@ pub(super) struct Signed {
 #[serde(deny_unknown_fields)]
 struct Batch<'a> {
     #[serde(borrow)]
-    checks: Vec<Item<'a>>,
+    checks: List<Item<'a>, Checks>,
     principal: Option<String>,
     request: Option<Box<Signed>>,
     bearer_token: Option<String>,
@@ -180,11 +200,23 @@ struct Batch<'a> {
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
+struct Authentication {
+    principal: Option<String>,
+    request: Option<Box<Signed>>,
+    bearer_token: Option<String>,
+    service: String,
+    context: Option<Entries<Keys>>,
+    consistency_token: Option<String>,
+    wait_ms: Option<Whole>,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
 struct Wait {
     consistency_token: Option<String>,
     scope: Option<String>,
     stage: Option<String>,
-    timeout_ms: Option<u32>,
+    timeout_ms: Option<Whole>,
 }
 
 impl Item<'_> {
@@ -217,10 +249,10 @@ impl Item<'_> {
             resource_policy: policy.unwrap_or_default(),
             resource_account: self.resource_account.unwrap_or_default(),
             consistency_token: self.consistency_token.unwrap_or_default(),
-            wait_ms: self.wait_ms.unwrap_or_default(),
+            wait_ms: self.wait_ms.unwrap_or_default().0,
             strict: self.strict.unwrap_or_default(),
-            absent: self.absent.unwrap_or_default(),
-            unknown: self.unknown.unwrap_or_default(),
+            absent: self.absent.unwrap_or_default().0,
+            unknown: self.unknown.unwrap_or_default().0,
             explain: self.explain.unwrap_or_default(),
             verdict_only: self.verdict_only.unwrap_or_default(),
         })
@@ -237,50 +269,5 @@ impl Signed {
         };
         let headers = headers.unwrap_or_default().0.into_iter().map(header).collect();
         v1::SignedHttpRequest { method, url, headers, body_sha256: body_sha256.unwrap_or_default() }
-    }
-}
-
-/// An object whose members each have one value or a list of values.
-#[derive(Default)]
-pub(super) struct Entries(Vec<v1::ContextEntry>);
-
-impl<'de> Deserialize<'de> for Entries {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        deserializer.deserialize_map(Self::default())
-    }
-}
-
-impl<'de> Visitor<'de> for Entries {
-    type Value = Self;
-
-    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("an object")
-    }
-
-    fn visit_map<A: MapAccess<'de>>(mut self, mut map: A) -> Result<Self, A::Error> {
-        while let Some((key, raw)) = map.next_entry::<String, &RawValue>()? {
-            let Some(values) = values(raw) else {
-                return Err(A::Error::custom(format_args!("`{key:.100}` {VALUE_SHAPE}")));
-            };
-            self.0.push(v1::ContextEntry { key, values });
-        }
-        Ok(self)
-    }
-}
-
-fn values(raw: &RawValue) -> Option<Vec<String>> {
-    if !raw.get().starts_with('[') {
-        return Some(vec![scalar(raw)?]);
-    }
-    serde_json::from_str::<Vec<&RawValue>>(raw.get()).ok()?.into_iter().map(scalar).collect()
-}
-
-/// Returns a string's content, a boolean, or a number with its digits and without an exponent.
-fn scalar(raw: &RawValue) -> Option<String> {
-    match raw.get().bytes().next()? {
-        b'"' if !raw.get().contains('\\') => Some(raw.get().trim_matches('"').to_owned()),
-        b'"' => serde_json::from_str(raw.get()).ok(),
-        b'[' | b'{' | b'n' => None,
-        _ => Some(policy::facts::plain_number(raw.get()).into_owned()),
     }
 }

@@ -87,6 +87,32 @@ pub(crate) fn check(message: v1::CheckRequest) -> Result<Check, BadField> {
     })
 }
 
+/// Returns the check that stands for a request to authenticate.
+pub(crate) fn authentication(message: v1::AuthenticateRequest) -> Result<Check, BadField> {
+    let v1::AuthenticateRequest {
+        principal,
+        request,
+        bearer_token,
+        service,
+        context,
+        consistency_token,
+        wait_ms,
+    } = message;
+    let action = authentication_action(&service)?;
+    let resource = "*".to_owned();
+    let subject = v1::CheckRequest { principal, request, bearer_token, ..Default::default() };
+    check(v1::CheckRequest { action, resource, context, consistency_token, wait_ms, ..subject })
+}
+
+pub(crate) fn authentication_action(service: &str) -> Result<String, BadField> {
+    let fits = |c: char| c.is_ascii_alphanumeric() || "-_".contains(c);
+    if service.is_empty() || !service.chars().all(fits) {
+        let problem = "must be the prefix of your actions, such as `shop`".to_owned();
+        return Err(BadField { field: "service", problem });
+    }
+    Ok(format!("{service}:Authenticate"))
+}
+
 /// Returns the keys that occur again with other values. Keys ignore case, so one would be lost.
 fn disputed<'a>(context: &'a [v1::ContextEntry]) -> impl Iterator<Item = String> {
     let mut first = BTreeMap::new();

@@ -41,8 +41,9 @@ pub(crate) async fn answer(
     for (key, message) in relations {
         rows.add_relation(&key, relation(message)).map_err(invalid)?;
     }
-    let Served { value: Plan { outcome, principal }, consistency_token, staleness_ms } =
+    let Served { value, consistency_token, staleness_ms } =
         checks.plan(requester, PLAN, check, rows).await?;
+    let Plan { outcome, principal, undeclared_keys } = value;
     let (filter, error) = match outcome {
         Planned::Filter(filter) => (filter, None),
         Planned::Unidentified(error) => (Filter::None, Some(error)),
@@ -63,6 +64,7 @@ pub(crate) async fn answer(
         principal: principal.unwrap_or_default(),
         error_code,
         error_message,
+        undeclared_keys,
     })
 }
 
@@ -88,7 +90,8 @@ fn check_fields(check: &Check) -> Result<(), BadField> {
 }
 
 fn parse_dialect(name: Option<&str>, first: Option<u32>) -> Result<Option<Dialect>, BadField> {
-    match (name, first) {
+    // Generated clients send the default with every dialect.
+    match (name, first.filter(|first| *first != 1)) {
         (Some("postgres"), _) => {
             let first = u16::try_from(first.unwrap_or(1)).ok().and_then(NonZeroU16::new);
             let first_parameter =

@@ -14,7 +14,7 @@ use wire::v1;
 use super::{Guard, counted, requester, status};
 use crate::{
     api::edge::check_messages,
-    authz::checks::{CHECK, Check, Checks, Refusal, Requester, Served},
+    authz::checks::{Answer, CHECK, Check, Checks, Refusal, Requester, Served},
 };
 
 /// A stream decides up to this many waiting checks together.
@@ -38,7 +38,13 @@ impl Authorizations {
         messages: Vec<v1::CheckRequest>,
     ) -> Result<Vec<v1::CheckReply>, Status> {
         let checks = check_messages::all(messages, check_messages::check)?;
-        let replies = replies(&self.checks, requester, &checks).await?;
+        let served = self.checks.decide(requester, &checks).await?;
+        let undeclared =
+            self.checks.undeclared_keys(requester, None, (&checks, &served.value)).await;
+        let mut replies = messages_of(&checks, served);
+        if let Some((at, keys)) = undeclared {
+            replies[at].undeclared_keys = keys;
+        }
         // Programs written for release 0.1.0 expect this status. That release has no API keys.
         let has_api_key = match requester {
             Requester::Caller(caller, _) => matches!(caller.credential, Credential::ApiKey { .. }),
@@ -76,6 +82,22 @@ impl Authorization for Authorizations {
             let requester = requester(&self.guard, &request)?;
             let replies = self.batch(&requester, request.into_inner().checks).await?;
             Ok(v1::BatchCheckReply { replies })
+        })
+        .await
+    }
+
+    async fn authenticate(
+        &self,
+        request: Request<v1::AuthenticateRequest>,
+    ) -> Result<Response<v1::CheckReply>, Status> {
+        counted(&self.guard, "Authenticate", async {
+            let requester = requester(&self.guard, &request)?;
+            let check = check_messages::authentication(request.into_inner());
+            let check = check.map_err(Refusal::from)?;
+            let Served { value, consistency_token, staleness_ms } =
+                self.checks.authenticate(&requester, &check).await?;
+            let reply = check_messages::reply(&check, value);
+            Ok(v1::CheckReply { consistency_token, staleness_ms, ..reply })
         })
         .await
     }
@@ -142,13 +164,17 @@ async fn replies(
     requester: &Requester,
     checks: &[Check],
 ) -> Result<Vec<v1::CheckReply>, Refusal> {
-    let Served { value, consistency_token, staleness_ms } = path.decide(requester, checks).await?;
+    Ok(messages_of(checks, path.decide(requester, checks).await?))
+}
+
+fn messages_of(checks: &[Check], served: Served<Vec<Answer>>) -> Vec<v1::CheckReply> {
+    let Served { value, consistency_token, staleness_ms } = served;
     let reply = |(check, answer)| v1::CheckReply {
         consistency_token: consistency_token.clone(),
         staleness_ms,
         ..check_messages::reply(check, answer)
     };
-    Ok(checks.iter().zip(value).map(reply).collect())
+    checks.iter().zip(value).map(reply).collect()
 }
 
 impl From<Refusal> for Status {

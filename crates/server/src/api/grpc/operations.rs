@@ -10,7 +10,7 @@ use std::{
 use futures_util::future::{BoxFuture, Either};
 use http::{Request, Response};
 use rpc::codec::Encoded;
-use tonic::{Status, body::Body, server::Grpc};
+use tonic::{Status, body::Body, codec::CompressionEncoding::Gzip, server::Grpc};
 use tower::Service;
 
 use super::{Guard, counted, of_somebody, peer::member, requester};
@@ -89,7 +89,7 @@ async fn answer(
             function(call, message.get_ref(), resources).await.map_err(Status::from)
         })
     });
-    Grpc::new(Encoded).unary(method, Request::from_parts(head, body)).await
+    Grpc::new(Encoded).accept_compressed(Gzip).unary(method, Request::from_parts(head, body)).await
 }
 
 /// A writer's certificate may diagnose every member. A replica's may diagnose only that replica.

@@ -17,6 +17,7 @@ use rpc::{
 use tokio::net::TcpListener;
 use tonic::{
     Request, Status,
+    codec::CompressionEncoding::Gzip,
     service::{InterceptorLayer, interceptor::InterceptedService},
     transport::Error,
 };
@@ -69,6 +70,13 @@ pub(crate) struct Router {
     pub(crate) aws: Arc<dyn AwsHandler>,
 }
 
+/// A service of clients, which may compress all messages of a channel.
+macro_rules! for_clients {
+    ($service:expr) => {
+        known($service.accept_compressed(Gzip))
+    };
+}
+
 /// Serves until shutdown.
 pub(crate) async fn serve(
     listener: TcpListener,
@@ -94,8 +102,8 @@ pub(crate) async fn serve(
         .max_encoding_message_size(MESSAGE_BYTES_MAX);
     let (reporter, health) = tonic_health::server::health_reporter();
     let valid = "the build generated the descriptors";
-    let (current, older) =
-        (reflection().build_v1().expect(valid), reflection().build_v1alpha().expect(valid));
+    let current = reflection().build_v1().expect(valid).accept_compressed(Gzip);
+    let older = reflection().build_v1alpha().expect(valid).accept_compressed(Gzip);
     let certificates = super::certificates::Service { guard: own(), kek: kek.clone() };
     let core = cluster.core.clone();
     let router = rpc::tls::transport()
@@ -106,26 +114,26 @@ pub(crate) async fn serve(
         .layer(operations)
         .add_service(known(cluster.control.service(peers)))
         .add_service(known(replication))
-        .add_service(known(super::changes::server(own())))
-        .add_service(health.max_decoding_message_size(PUBLIC_BYTES_MAX))
+        .add_service(for_clients!(super::changes::server(own())))
+        .add_service(health.max_decoding_message_size(PUBLIC_BYTES_MAX).accept_compressed(Gzip))
         .add_service(current.max_decoding_message_size(PUBLIC_BYTES_MAX))
         .add_service(older.max_decoding_message_size(PUBLIC_BYTES_MAX))
         .add_service(certificates.for_nodes())
         .add_service(Joins::server(own(), kek, discovery.clone()))
         .add_service(super::discovery::server(discovery))
-        .add_service(known(super::plans::server(own(), checks.clone())))
-        .add_service(known(AuthorizationServer::new(Authorizations::new(own(), checks))))
+        .add_service(for_clients!(super::plans::server(own(), checks.clone())))
+        .add_service(for_clients!(AuthorizationServer::new(Authorizations::new(own(), checks))))
         .add_service(known(ExtAuthz { guard: own(), proxies }))
-        .add_service(known(AccessServer::new(AccessQuestions::new(own()))))
-        .add_service(known(PropagationServer::new(Propagations::new(own()))))
-        .add_service(known(BackupServer::new(Backups { guard: own(), source: backups })))
+        .add_service(for_clients!(AccessServer::new(AccessQuestions::new(own()))))
+        .add_service(for_clients!(PropagationServer::new(Propagations::new(own()))))
+        .add_service(for_clients!(BackupServer::new(Backups { guard: own(), source: backups })))
         .add_service(known(super::audit_trail::server(own(), lookups, peer.settings.clone())))
         .add_service(known(MemberServer::new(membership)))
         .add_service(known(super::sts::server(own(), aws.clone(), peer.settings.clone())))
         .add_service(known(SequencerServer::new(SequencerCalls { guard: own(), aws })))
         .add_service(known(PeerServer::new(peer)))
         .add_service(known(ComplianceServer::new(compliance)))
-        .add_service(known(ConflictsServer::new(ConflictInbox::new(own()))))
+        .add_service(for_clients!(ConflictsServer::new(ConflictInbox::new(own()))))
         .add_service(known(DownloadsServer::new(console.clone())))
         .add_service(known(ConsoleServer::new(console)));
     let open =

@@ -5,7 +5,8 @@
 //! holds a token's hash and claims, never the token.
 
 use std::{
-    sync::{Arc, Mutex, PoisonError, RwLock},
+    collections::BTreeMap,
+    sync::{Arc, Mutex, OnceLock, PoisonError, RwLock},
     time::{Duration, Instant},
 };
 
@@ -40,11 +41,15 @@ const CACHE_BYTES_MAX: u64 = 64 << 20;
 const GROWTH: u64 = 8;
 const TOKENS_EXPECTED: usize = 10_000;
 
+type Rules = Arc<[Arc<TokenRule>]>;
+
 /// Verifies tokens by the rules in force.
 pub(crate) struct BearerTokens {
     core: Core,
     verifier: Arc<Verifier>,
-    rules: RwLock<Vec<Arc<TokenRule>>>,
+    rules: RwLock<Rules>,
+    /// Set by [`Self::share_rules`]: the rules of each account that the settings do not name.
+    copies: OnceLock<Mutex<BTreeMap<AccountId, Rules>>>,
     visitors: RwLock<Vec<VisitorRule>>,
     verified: Cache<(AccountId, [u8; 32]), Arc<Signed>, Bytes>,
 }
@@ -79,7 +84,14 @@ impl Weighter<(AccountId, [u8; 32]), Arc<Signed>> for Bytes {
 impl BearerTokens {
     pub(crate) fn new(core: Core, verifier: Arc<Verifier>) -> Self {
         let verified = Cache::with_weighter(TOKENS_EXPECTED, CACHE_BYTES_MAX, Bytes);
-        Self { core, verifier, rules: RwLock::default(), visitors: RwLock::default(), verified }
+        let (rules, copies, visitors) = Default::default();
+        Self { core, verifier, rules, copies, visitors, verified }
+    }
+
+    /// Applies the rules in every account. Only a temporary cluster does so, because each test has
+    /// a new account there.
+    pub(crate) fn share_rules(&self) {
+        self.copies.get_or_init(Mutex::default);
     }
 
     pub(crate) fn set_rules(&self, settings: &GatewaySettings) {
@@ -89,12 +101,17 @@ impl BearerTokens {
             .write()
             .unwrap_or_else(PoisonError::into_inner)
             .clone_from(&settings.visitors);
+        if let Some(copies) = self.copies.get() {
+            copies.lock().unwrap_or_else(PoisonError::into_inner).clear();
+        }
     }
 
     /// Returns the role of visitors in an account's checks of `action`.
     pub(crate) fn visitor_role(&self, account: AccountId, action: &str) -> Option<RoleName> {
         let rules = self.visitors.read().unwrap_or_else(PoisonError::into_inner);
-        rules.iter().find_map(|rule| rule.role(account, action)).cloned()
+        let mut shared = rules.iter().filter(|_| self.copies.get().is_some());
+        let own = rules.iter().find_map(|rule| rule.role(account, action));
+        own.or_else(|| shared.find_map(|rule| rule.role_in_any_account(action))).cloned()
     }
 
     /// See [`named_by_subject`].
@@ -105,7 +122,7 @@ impl BearerTokens {
         action: &str,
     ) -> Option<String> {
         caller.session.as_ref()?;
-        let rules = self.rules.read().unwrap_or_else(PoisonError::into_inner);
+        let rules = self.rules_for(caller.account);
         let rules = rules.iter().filter(|rule| rule.covers(caller.account, action));
         let roles = rules.filter_map(|rule| Some((&rule.issuer, rule.role()?)));
         named_by_subject(node.identity(), caller, roles)
@@ -158,6 +175,18 @@ impl BearerTokens {
         }
     }
 
+    /// Returns a list that has the account's rules, at their positions in the settings.
+    fn rules_for(&self, account: AccountId) -> Rules {
+        let copies = self.copies.get().map(|it| it.lock().unwrap_or_else(PoisonError::into_inner));
+        let rules = self.rules.read().unwrap_or_else(PoisonError::into_inner).clone();
+        let Some(mut copies) = copies.filter(|_| rules.iter().all(|it| it.account != account))
+        else {
+            return rules;
+        };
+        let moved = || rules.iter().map(|rule| Arc::new(rule.moved_to(account))).collect();
+        copies.entry(account).or_insert_with(moved).clone()
+    }
+
     /// Returns the first rule that covers a token, with its position.
     fn rule(
         &self,
@@ -166,7 +195,7 @@ impl BearerTokens {
         media_type: &str,
         action: &str,
     ) -> Result<(u32, Arc<TokenRule>), ApiError> {
-        let rules = self.rules.read().unwrap_or_else(PoisonError::into_inner);
+        let rules = self.rules_for(account);
         let own = (1..).zip(rules.iter()).filter(|(_, rule)| rule.account == account);
         let tested = own.map(|(at, rule)| (at, rule, rule.mismatch(claims, media_type, action)));
         let Some((number, rule, _)) = tested.clone().find(|(.., mismatch)| mismatch.is_none())

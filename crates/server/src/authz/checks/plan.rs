@@ -8,7 +8,7 @@ use std::slice;
 use aws_api::ApiError;
 use policy::plan::{Filter, PlanError, Rows};
 
-use super::{Check, Checks, Ready, Refusal, Requester, Served};
+use super::{Check, Checks, Ready, Refusal, Requester, Served, undeclared};
 use crate::authz::{
     checker::{Asked, Call, Identified},
     limits,
@@ -23,6 +23,7 @@ pub(crate) struct Plan {
     pub(crate) outcome: Planned,
     /// The ARN of a verified credential; `None` for a named principal.
     pub(crate) principal: Option<String>,
+    pub(crate) undeclared_keys: Vec<String>,
 }
 
 /// The rows that a principal may act on.
@@ -53,8 +54,7 @@ impl Checks {
         let checks = slice::from_ref(&check);
         self.admit(requester, 1)?;
         self.reach(checks).await?;
-        let ready = self.prepare(requester, permission, checks).await?.pop();
-        let ready = ready.expect("`prepare` returns one result for each check");
+        let ready = self.prepare_one(requester, permission, &check, None).await?;
         let plan = |call: Call<'_>| self.plan_ready(call, ready, rows);
         let (served, lsn) = self.look(requester, &[permission], plan)?;
         self.release(served, lsn).await
@@ -62,23 +62,25 @@ impl Checks {
 
     fn plan_ready(&self, call: Call<'_>, ready: Ready<'_>, rows: Rows) -> Plan {
         let Ready { check, subject, resource_policy } = ready;
-        let plan = |Asked { question, profile, is_own }: Asked<'_>| match question.plan(
-            call.node.identity(),
-            profile,
-            rows,
-        ) {
-            Ok(filter) if is_own || matches!(filter, Filter::All | Filter::None) => {
-                Planned::Filter(filter)
-            }
-            Err(cause) if is_own => Planned::Inexact(cause),
-            Ok(_) | Err(_) => Planned::Hidden,
+        let plan = |asked: Asked<'_>| {
+            let undeclared_keys = undeclared::of(call, &asked, &rows);
+            let Asked { question, profile, is_own } = asked;
+            let outcome = match question.plan(call.node.identity(), profile, rows) {
+                Ok(filter) if is_own || matches!(filter, Filter::All | Filter::None) => {
+                    Planned::Filter(filter)
+                }
+                Err(cause) if is_own => Planned::Inexact(cause),
+                Ok(_) | Err(_) => Planned::Hidden,
+            };
+            (outcome, undeclared_keys)
         };
         let ask = |subject: Identified<'_>| {
             self.checker.ask(call, subject, check, resource_policy.as_ref(), plan)
         };
-        match subject.identify(call, check, ask).flatten() {
-            Ok((outcome, principal)) => Plan { outcome, principal },
-            Err(error) => Plan { outcome: Planned::Unidentified(Box::new(error)), principal: None },
-        }
+        let ((outcome, undeclared_keys), principal) = subject
+            .identify(call, check, ask)
+            .flatten()
+            .unwrap_or_else(|error| ((Planned::Unidentified(Box::new(error)), Vec::new()), None));
+        Plan { outcome, principal, undeclared_keys }
     }
 }

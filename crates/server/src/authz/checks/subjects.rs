@@ -94,17 +94,18 @@ impl Checks {
     pub(super) fn known_subject<'a>(
         &self,
         requester: &Requester,
-        check: &'a Check,
+        subject: &'a Subject,
+        action: &str,
     ) -> Option<Resolved<'a>> {
-        Some(match &check.subject {
-            Subject::Named(name) if name == ANONYMOUS => self.visitor(requester, &check.action),
+        Some(match subject {
+            Subject::Named(name) if name == ANONYMOUS => self.visitor(requester, action),
             Subject::Named(name) => Resolved::Given(Identified::Named(name)),
             Subject::Verified(caller) => Resolved::Given(Identified::Credential(caller)),
             Subject::SignedIn(key) => Resolved::SignedIn(key),
             Subject::Bearer(token) if is_jwt(token.expose()) => {
                 let (tokens, account) =
                     (self.tokens.as_ref()?, self.checker.account_of(requester)?);
-                Resolved::Token(tokens.known(account, token.expose(), &check.action)?)
+                Resolved::Token(tokens.known(account, token.expose(), action)?)
             }
             Subject::Bearer(_) | Subject::Signed(_) => return None,
         })
@@ -125,10 +126,11 @@ impl Checks {
     pub(super) async fn verify_subject<'a>(
         &self,
         requester: &Requester,
-        check: &'a Check,
+        subject: &'a Subject,
+        action: &str,
     ) -> Result<Resolved<'a>, Refusal> {
         let holder = |caller| Resolved::Holder(Box::new(caller));
-        let verified = match &check.subject {
+        let verified = match subject {
             Subject::Signed(request) => self.signer(request).await?.map(holder),
             Subject::Bearer(key) if !is_jwt(key.expose()) => self
                 .authenticator
@@ -138,15 +140,14 @@ impl Checks {
                 .map_err(Into::into),
             Subject::Bearer(token) => {
                 match self.tokens.as_ref().zip(self.checker.account_of(requester)) {
-                    Some((tokens, account)) => tokens
-                        .verify(account, token.expose(), &check.action)
-                        .await
-                        .map(Resolved::Token),
+                    Some((tokens, account)) => {
+                        tokens.verify(account, token.expose(), action).await.map(Resolved::Token)
+                    }
                     None => Err(no_rule()),
                 }
             }
             Subject::Named(_) | Subject::Verified(_) | Subject::SignedIn(_) => {
-                self.known_subject(requester, check).ok_or_else(no_rule)
+                self.known_subject(requester, subject, action).ok_or_else(no_rule)
             }
         };
         Ok(own_fault(verified)?.unwrap_or_else(|error| Resolved::Invalid(Box::new(error))))

@@ -86,7 +86,7 @@ impl Copier {
         let (metrics, store, limits) = (metrics.clone(), store.handle(), Limits::default());
         let started = Started { cluster, audit: None, kek: None, discovery: None, metrics, store };
         let (mut dropped, (_, stop)) = (Supervisor::default(), shutdown::pair());
-        let host = (config, Host::Process);
+        let host = (config, Host::Copy);
         let services =
             Services::start(&mut dropped, started, federation.clone(), host, limits, &stop);
         let (console, resources) = services.console(config, limits, None);

@@ -9,6 +9,8 @@ use crate::runtime::panics::{self, Panics};
 pub(super) enum Host {
     /// The node owns the process.
     Process,
+    /// The node is a throwaway copy in the process of `writ dev run`.
+    Copy,
     /// An application embeds the node. The node leaves the signals, the panic hook, the limit on
     /// open files, the page size and systemd alone, and has no HTTP listener.
     Application {

@@ -83,7 +83,7 @@ impl HttpPorts {
 impl Listeners {
     pub(super) async fn bind(config: &Config, host: Host) -> Result<(Self, Probes), ServerError> {
         let (limit, has_http, has_ops) = match host {
-            Host::Process => (descriptors::raise_limit(), true, true),
+            Host::Process | Host::Copy => (descriptors::raise_limit(), true, true),
             Host::Application { has_ops, .. } => (descriptors::share_of_limit(), false, has_ops),
         };
         let budget = Budget::of(limit).ok_or(ServerError::Descriptors(limit))?;

@@ -105,6 +105,9 @@ impl Services {
         }
         federation.verifier.restore(&config.data_dir);
         let tokens = Arc::new(BearerTokens::new(cluster.core.clone(), federation.verifier.clone()));
+        if host == Host::Copy || crate::commands::dev::switch::is_temporary() {
+            tokens.share_rules();
+        }
         let dispatcher =
             Arc::new(Dispatcher::new(cluster.clone(), audit.clone(), services.clone(), federation));
         let callers =

@@ -13,7 +13,7 @@ use super::COMPARE_ACCESS;
 use crate::service::{Call, Error, call::Permission, iam, undelete};
 
 /// The most calls of one preview.
-const CALLS_MAX: usize = 1_000;
+const CALLS_MAX: usize = rpc::limits::PLANNED_CALLS_MAX;
 
 pub(crate) async fn edit(
     call: &Call,

@@ -14,7 +14,7 @@ use super::{
 use crate::service::{Call, Error, conflicts};
 
 /// The most policies that an owner gets or loses in one question.
-const POLICIES_MAX: usize = 100;
+const POLICIES_MAX: usize = rpc::limits::CHANGED_POLICIES_MAX;
 /// The default of `max_differences`.
 const DIFFERENCES: usize = 100;
 /// The longest name or ARN, in bytes.

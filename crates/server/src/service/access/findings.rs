@@ -3,7 +3,7 @@
 use identity::{
     Command,
     analysis::{Finding, FindingKind, Findings, UNUSED_DAYS_MAX},
-    iam::timed::{GrantDuration, GrantFault},
+    iam::timed::{GrantDuration, Reason},
     reports::accepted::{self, AcceptFinding},
 };
 use serde_json::{Value, json};
@@ -63,9 +63,7 @@ pub(crate) async fn accept(
         .map_err(|_| Error::invalid("an acceptance lasts from 1 second to 366 days"))?;
     let command = AcceptFinding::new(
         id.parse().map_err(Error::invalid)?,
-        reason.parse().map_err(|fault: GrantFault| {
-            Error::invalid(fault.to_string().replace("a grant's", "the"))
-        })?,
+        Reason::parse_as("the reason", &reason).map_err(Error::invalid)?,
         duration,
     );
     let parameters = json!({ "id": id, "reason": reason, "durationSeconds": duration_seconds });

@@ -1,13 +1,14 @@
 //! Generates `proto/openapi.json` and the reference page from the table and the protos'
 //! descriptors, and checks the table against those descriptors.
 
-use std::collections::BTreeMap;
-
 use expect_test::expect_file;
-use prost_reflect::{FieldDescriptor, FileDescriptor, Kind, MessageDescriptor, MethodDescriptor};
+use prost_reflect::{FileDescriptor, MethodDescriptor};
 use serde_json::{Map, Value, json};
 
-use super::{Accepts, Effect, OPERATIONS, Row, Serve};
+use super::{
+    Accepts, Effect, OPERATIONS, Row, Serve,
+    schemas::{self, Messages},
+};
 
 const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
 /// The paths and schemas of the operations whose JSON has tuned parsers.
@@ -114,6 +115,43 @@ fn no_operation_that_returns_a_secret_accepts_an_api_key() {
 }
 
 #[test]
+fn every_list_of_a_request_has_a_limit() {
+    let mut requests = Messages::new();
+    OPERATIONS.iter().for_each(|row| schemas::collect(method(row).input(), &mut requests));
+    for field in requests.values().flat_map(|kind| kind.fields()) {
+        let has_limit = rpc::limits::items_max(&field).is_some();
+        assert_eq!(has_limit, field.is_list() || field.is_map(), "{}", field.full_name());
+    }
+}
+
+#[test]
+fn each_enum_of_the_checks_has_the_values_of_its_proto_enum() {
+    let api = openapi();
+    for (name, place) in [
+        ("Stage", "Wait/properties/stage"),
+        ("Verdict", "Result/properties/verdict"),
+        ("LayerOutcome", "Explanation/properties/chain/items/properties/outcome"),
+        ("PlanKind", "PlanReply/properties/kind"),
+        ("WaitOutcome.Result", "WaitReply/properties/result"),
+        ("Survival.Fate.State", "WaitReply/properties/not_in_effect/items/properties/state"),
+    ] {
+        let kind = rpc::json::descriptors().get_enum_by_name(&format!("writ.v1.{name}")).unwrap();
+        let prefix = kind.default_value().name().trim_end_matches("UNSPECIFIED").to_owned();
+        let words = kind.values().skip(1).map(|it| it.name().replace(&prefix, "").to_lowercase());
+        let described = api.pointer(&format!("/components/schemas/{place}/enum"));
+        assert_eq!(described, Some(&words.collect()), "{name}");
+    }
+}
+
+#[test]
+fn every_proto_file_names_a_go_package() {
+    for file in rpc::json::descriptors().files() {
+        let options = file.file_descriptor_proto().options.as_ref();
+        assert_eq!(options.map(|it| it.go_package()), Some("writ/v1;writv1"), "{}", file.name());
+    }
+}
+
+#[test]
 fn the_openapi_file_is_current() {
     expect_file![format!("{ROOT}/proto/openapi.json")].assert_eq(&(indented(&openapi(), 0) + "\n"));
 }
@@ -141,21 +179,23 @@ fn the_reference_page_is_current() {
 
 fn openapi() -> Value {
     let mut api: Value = serde_json::from_str(CHECKS).unwrap();
-    let mut schemas = BTreeMap::new();
+    let (mut requests, mut replies) = (Messages::new(), Messages::new());
     for row in OPERATIONS {
         let Ok(route) = http_route(row) else { continue };
         let (verb, path) = route.split_once(' ').unwrap();
         let entry = &mut api["paths"][path][verb.to_lowercase()];
         if matches!(row.description.route, Route::Named) {
             let method = method(row);
-            let mut body =
-                |kind| json!({ "application/json": { "schema": message(&kind, &mut schemas) } });
+            schemas::collect(method.input(), &mut requests);
+            schemas::collect(method.output(), &mut replies);
+            let body =
+                |kind| json!({ "application/json": { "schema": schemas::reference(&kind) } });
             *entry = json!({
                 "operationId": row.name,
                 "tags": [row.service],
                 "description": summary(row),
                 "parameters": [{ "$ref": "#/components/parameters/ConsistencyToken" }],
-                "requestBody": { "content": body(method.input()) },
+                "requestBody": { "required": true, "content": body(method.input()) },
                 "responses": {
                     "200": { "description": "The reply.", "content": body(method.output()) },
                     "default": { "$ref": "#/components/responses/Refusal" },
@@ -171,67 +211,12 @@ fn openapi() -> Value {
         entry["x-writ-api-key"] = api_key(row).into();
         entry["x-writ-actions"] = row.description.actions.split_whitespace().collect();
     }
-    api["components"]["schemas"].as_object_mut().unwrap().extend(schemas);
+    api["components"]["schemas"].as_object_mut().unwrap().extend(schemas::of(&requests, &replies));
     api
 }
 
-/// Adds the schemas of a message and of the messages in it, and returns a reference.
-fn message(kind: &MessageDescriptor, schemas: &mut BTreeMap<String, Value>) -> Value {
-    let name = kind.full_name();
-    if !schemas.contains_key(name) {
-        schemas.insert(name.to_owned(), Value::Null);
-        let fields = kind.fields().map(|it| (it.name().to_owned(), field(&it, schemas)));
-        let properties: Map<_, _> = fields.collect();
-        let schema =
-            json!({ "type": "object", "properties": properties, "additionalProperties": false });
-        schemas
-            .insert(name.to_owned(), described(schema, comment(&kind.parent_file(), kind.path())));
-    }
-    json!({ "$ref": format!("#/components/schemas/{name}") })
-}
-
-fn field(field: &FieldDescriptor, schemas: &mut BTreeMap<String, Value>) -> Value {
-    assert!(!field.is_map(), "describe the map {} here", field.full_name());
-    let one = match field.kind() {
-        Kind::Message(kind) => message(&kind, schemas),
-        Kind::Enum(kind) => {
-            let names: Value = kind.values().map(|value| value.name().to_owned()).collect();
-            json!({ "type": "string", "enum": names })
-        }
-        Kind::String => json!({ "type": "string" }),
-        Kind::Bytes => json!({ "type": "string", "contentEncoding": "base64" }),
-        Kind::Bool => json!({ "type": "boolean" }),
-        Kind::Double | Kind::Float => json!({ "type": "number" }),
-        Kind::Uint32 | Kind::Uint64 | Kind::Fixed32 | Kind::Fixed64 => {
-            json!({ "type": "integer", "format": "int64", "minimum": 0 })
-        }
-        Kind::Int32
-        | Kind::Int64
-        | Kind::Sint32
-        | Kind::Sint64
-        | Kind::Sfixed32
-        | Kind::Sfixed64 => {
-            json!({ "type": "integer", "format": "int64" })
-        }
-    };
-    let schema = if field.is_list() { json!({ "type": "array", "items": one }) } else { one };
-    let mut text = comment(&field.parent_file(), field.path());
-    if let Some(group) = field.containing_oneof().filter(|group| group.fields().len() > 1) {
-        let names: Vec<_> = group.fields().map(|it| it.name().to_owned()).collect();
-        text += &format!(" Give only one of {}.", names.join(", "));
-    }
-    described(schema, text.trim().to_owned())
-}
-
-fn described(mut schema: Value, text: String) -> Value {
-    if !text.is_empty() {
-        schema["description"] = text.into();
-    }
-    schema
-}
-
 /// Returns the comment before an item of a proto file, on one line.
-fn comment(file: &FileDescriptor, path: &[i32]) -> String {
+pub(super) fn comment(file: &FileDescriptor, path: &[i32]) -> String {
     let mut places =
         file.file_descriptor_proto().source_code_info.iter().flat_map(|it| &it.location);
     let text = places.find(|place| place.path == path).map_or("", |place| place.leading_comments());

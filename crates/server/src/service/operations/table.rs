@@ -61,7 +61,7 @@ macro_rules! serve {
     ) => {
         |$call, bytes, $node| {
             Box::pin(async move {
-                let $request: v1::$input = decode(bytes)?;
+                let $request: v1::$input = decode(stringify!($input), bytes)?;
                 let _unused_by_some_rows = (&$request, $node);
                 let reply: v1::$output = $body.await?;
                 Ok(reply.encode_to_vec())
@@ -77,6 +77,8 @@ operations! { |call, request, node|
         "writ:Check", check("POST /v1/check/batch");
     Authorization.StreamCheck(CheckRequest) -> CheckReply, Read, AnyKey,
         "writ:Check", grpc_only(Check, "A stream in both directions. Send batches.");
+    Authorization.Authenticate(AuthenticateRequest) -> CheckReply, Read, AnyKey,
+        "writ:Check", check("POST /v1/authenticate");
     Plans.Plan(PlanRequest) -> PlanReply, Read, AnyKey,
         "writ:Plan", check("POST /v1/plan");
     ChangeFeed.WatchChanges(WatchChangesRequest) -> ChangeBatch, Read, AnyKey,
