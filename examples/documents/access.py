@@ -3,7 +3,7 @@
 from sqlalchemy import ColumnElement
 from sqlalchemy.dialects import sqlite
 from store import Document, Share
-from writ_client import Client
+from writ_client import Client, Snapshot
 from writ_client.sqlalchemy import ModelResource, Related
 
 # Policies see these columns as condition keys, in plans and in checks.
@@ -22,7 +22,6 @@ DOCUMENTS = ModelResource(
     # Documents have no other tags. Without this, a `Deny` on another tag would apply.
     absent=["aws:ResourceTag/*"],
 )
-TEAMS = ["acme/design", "acme/sales", "globex/design"]
 
 
 class Access:
@@ -45,16 +44,13 @@ class Access:
             0
         ]
 
-    def teams(self) -> list[str]:
-        """Returns each `TENANT/TEAM` in which the principal may create a document."""
-        decisions = self.writ.batch(
-            [
-                {
-                    "principal": self.principal,
-                    "action": "docs:CreateDocument",
-                    "resource": f"arn:aws:docs:::team/{team}",
-                }
-                for team in TEAMS
-            ]
+    def may_create(self, document: Document) -> bool:
+        action = "docs:CreateDocument"
+        return bool(self.writ.check_create(DOCUMENTS, action, document, principal=self.principal))
+
+    def may_change(self, before: Snapshot, document: Document) -> bool:
+        """Decides on the document both before and after the change."""
+        action, principal = "docs:EditDocument", self.principal
+        return bool(
+            self.writ.check_update(DOCUMENTS, action, before, document, principal=principal)
         )
-        return [team for team, allowed in zip(TEAMS, decisions, strict=True) if allowed]

@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from urllib.parse import parse_qsl
 
-from access import Access
+from access import DOCUMENTS, Access
 from sqlalchemy import func, select
 from sqlalchemy.orm import Session
 from starlette.applications import Starlette
@@ -29,6 +29,7 @@ from writ_client import Client, WritError
 PAGE_SIZE = 10
 TITLE_MAX = 200
 SHARES_MAX = 1000
+TEAMS = ["acme/design", "acme/sales", "globex/design"]
 GRANTEE = re.compile(r"(user|group)/[\w+=,.@-]{1,128}", re.ASCII)
 ORIGIN = os.environ["ORIGIN"]
 
@@ -100,21 +101,28 @@ def edit_document(visit: Visit) -> Response:
     document = find_readable(visit)
     if not visit.access.allows("docs:EditDocument", document):
         raise HTTPException(403, "You may not edit this document.")
-    if visit.request.method == "POST":
-        return save(visit, document)
-    return visit.render("form.html", document=document, title_max=TITLE_MAX)
+    if visit.request.method != "POST":
+        return visit.render("form.html", document=document, teams=TEAMS, title_max=TITLE_MAX)
+    before = DOCUMENTS.snapshot(document)
+    fill(document, visit.form)
+    if not visit.access.may_change(before, document):
+        raise HTTPException(403, "You may not move the document to this team.")
+    return save(visit, document)
 
 
 def create_document(visit: Visit) -> Response:
-    teams = visit.access.teams()
-    if not teams:
-        raise HTTPException(403, "You may not create documents.")
+    def new(form: dict[str, str]) -> Document:
+        return fill(Document(owner=visit.user), form)
+
     if visit.request.method != "POST":
+        teams = [it for it in TEAMS if visit.access.may_create(new({"title": "-", "team": it}))]
+        if not teams:
+            raise HTTPException(403, "You may not create documents.")
         return visit.render("form.html", document=None, teams=teams, title_max=TITLE_MAX)
-    if visit.form.get("team") not in teams:
+    document = new(visit.form)
+    if not visit.access.may_create(document):
         raise HTTPException(403, "You may not create a document in this team.")
-    tenant, team = visit.form["team"].split("/")
-    return save(visit, Document(owner=visit.user, tenant=tenant, team=team))
+    return save(visit, document)
 
 
 def find_readable(visit: Visit) -> Document:
@@ -129,13 +137,21 @@ def require_readable(visit: Visit, document: Document | None) -> Document:
     return document
 
 
-def save(visit: Visit, document: Document) -> Response:
-    title = visit.form.get("title", "").strip()
+def fill(document: Document, form: dict[str, str]) -> Document:
+    title = form.get("title", "").strip()
     if not 0 < len(title) <= TITLE_MAX:
         raise HTTPException(400, f"The title must have 1 to {TITLE_MAX} characters.")
+    team = form.get("team", f"{document.tenant}/{document.team}")
+    if team not in TEAMS:
+        raise HTTPException(400, "There is no such team.")
+    document.tenant, document.team = team.split("/")
     document.title = title
-    document.body = visit.form.get("body", "")
-    document.confidential = "confidential" in visit.form
+    document.body = form.get("body", "")
+    document.confidential = "confidential" in form
+    return document
+
+
+def save(visit: Visit, document: Document) -> Response:
     visit.db.add(document)
     visit.db.commit()
     return RedirectResponse(f"/documents/{document.id}", 303)

@@ -2,12 +2,14 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 
+import { withClaims } from "./claims.js";
 import { DeniedError, RefusedError, UnavailableError } from "./errors.js";
 import { encoded } from "./facts.js";
 import { isObject, isPlain, type Json, Nodes } from "./nodes.js";
 import { Tokens } from "./tokens.js";
 import type {
   Allow,
+  Authentication,
   CallOptions,
   ChangeBatch,
   ChangesRequest,
@@ -30,14 +32,18 @@ import type {
 const WAIT_PART = 0.8;
 const PAUSE_MS_MIN = 250;
 const PAUSE_MS_MAX = 5000;
+const WARNINGS_MAX = 1024;
 
 /** Create one client and share it. A method rejects with a `WritError` if Writ gives no answer. */
 export class Client {
   readonly #nodes: Nodes;
   readonly #tokens = new Tokens();
+  readonly #warnings = new Set<string>();
+  readonly #onWarning: (message: string) => void;
 
   constructor(options: ClientOptions) {
     this.#nodes = new Nodes(options);
+    this.#onWarning = options.onWarning ?? console.warn;
   }
 
   /** Decides one check. A deny is `null`. */
@@ -58,9 +64,26 @@ export class Client {
     return decision;
   }
 
+  /**
+   * Allows any valid subject of your account, unless a policy denies it every action. Otherwise it
+   * rejects with a `DeniedError`.
+   */
+  async authenticate(request: Authentication & Consistency): Promise<Allow> {
+    const decision = await this.#decide("/v1/authenticate", request);
+    if (!decision.allowed) throw new DeniedError(decision);
+    return decision;
+  }
+
+  /** Passes a message to `onWarning`, unless that has had it. */
+  warnOnce(message: string): void {
+    if (this.#warnings.has(message) || this.#warnings.size >= WARNINGS_MAX) return;
+    this.#warnings.add(message);
+    this.#onWarning(message);
+  }
+
   /** Decides up to 1,000 checks, in order. A deny is `null`. */
   async batch(checks: readonly Check[], options: Consistency = {}): Promise<(Allow | null)[]> {
-    return this.#batch({}, checks.map(encoded), options);
+    return this.#batch({}, checks, options);
   }
 
   /** As `batch`, for one subject, which the request carries only once. */
@@ -69,14 +92,16 @@ export class Client {
     checks: readonly Question[],
     options: Consistency = {},
   ): Promise<(Allow | null)[]> {
-    return this.#batch(subject, checks.map(encoded), options);
+    return this.#batch(subject, checks, options);
   }
 
   /** Returns a filter for the rows that a check would allow. */
   async plan(request: PlanRequest & Consistency): Promise<Plan> {
     const isPlan = (reply: Json) => typeof reply.kind === "string" && isObject(reply.tree);
     const body = encoded(request);
-    return this.#read<Plan>("/v1/plan", request, (wait) => ({ ...body, ...wait }), isPlan);
+    const plan = await this.#read<Plan>("/v1/plan", request, (it) => ({ ...body, ...it }), isPlan);
+    this.#warnOfUndeclared(request.action, plan);
+    return plan;
   }
 
   /** Waits for the token's writes to propagate. Test `propagated` and `may_still_serve`. */
@@ -170,7 +195,12 @@ export class Client {
     return batch;
   }
 
-  async #batch(subject: object, checks: object[], options: Consistency): Promise<(Allow | null)[]> {
+  async #batch(
+    subject: object,
+    questions: readonly Question[],
+    options: Consistency,
+  ): Promise<(Allow | null)[]> {
+    const checks = questions.map(encoded);
     // A node ignores the token of an empty batch, so its reply could be older.
     if (checks.length === 0) return [];
     const { results, ...freshness } = await this.#read<Freshness & { results: (Allow | Deny)[] }>(
@@ -180,12 +210,26 @@ export class Client {
       ({ results }) =>
         Array.isArray(results) && results.length === checks.length && results.every(isDecision),
     );
-    return results.map((result) => allowOrNull({ ...result, ...freshness }));
+    return results.map((result, at) => {
+      this.#warnOfUndeclared(questions[at]?.action ?? "", result);
+      return allowOrNull({ ...result, ...freshness });
+    });
   }
 
-  #decide(path: string, check: Check & Consistency): Promise<Allow | Deny> {
-    const body = encoded(check);
-    return this.#read<Allow | Deny>(path, check, (wait) => ({ ...body, ...wait }), isDecision);
+  async #decide(path: string, check: (Check | Authentication) & Consistency) {
+    const fields = encoded(check);
+    const body = (wait: object) => ({ ...fields, ...wait });
+    const decision = await this.#read<Allow | Deny>(path, check, body, isDecision);
+    if ("action" in check) this.#warnOfUndeclared(check.action, decision);
+    return withClaims(decision, check);
+  }
+
+  #warnOfUndeclared(action: string, { undeclared_keys: keys }: Allow | Deny | Plan): void {
+    if (!keys) return;
+    this.warnOnce(
+      `a policy for ${action} uses keys that the resource does not declare, so they are unknown: ` +
+        `${JSON.stringify(keys)}. Correct the policy, declare each, or list it in \`absent\`.`,
+    );
   }
 
   #read<T extends Freshness>(

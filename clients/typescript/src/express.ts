@@ -10,18 +10,20 @@ import {
   checkHeaders,
   find,
   type PathValues,
+  type Refusal,
   Rejection,
   resources,
   type Route,
   Rule,
 } from "./routes.js";
 import { fill } from "./template.js";
-import type { Check, Context, Credential, Subject } from "./types.js";
+import type { Allow, Check, Claims, Context, Credential, Subject } from "./types.js";
 
-export type { Route };
+export type { Refusal, Route };
 
 const ANONYMOUS = "anonymous";
 
+type Details = Partial<Pick<Refusal, "reason" | "action">>;
 type Supplied = Subject | null | undefined;
 
 export interface MiddlewareOptions {
@@ -40,6 +42,11 @@ export interface MiddlewareOptions {
   subject?(request: IncomingMessage): Supplied | PromiseLike<Supplied>;
   /** Checks a request without a credential as the principal `anonymous`. */
   visitors?: boolean;
+  /**
+   * Answers a refused request in place of the middleware. The response has the default status. You
+   * can declare the parameters with Express's types. It does not apply to `writUpgrade`.
+   */
+  refuse?(refusal: Refusal, request: IncomingMessage, response: ServerResponse): unknown;
 }
 
 /** An allowed request. Handlers find it in `request.writ`, except on public routes. */
@@ -55,6 +62,8 @@ export interface Access {
   context: Context;
   /** The row that the route's `Resource` loaded. */
   row?: unknown;
+  /** The payload of the client's JWT, which Writ has verified, or `{}`. It is not enumerable. */
+  readonly claims?: Claims;
 }
 
 declare global {
@@ -85,9 +94,11 @@ export function writMiddleware(options: MiddlewareOptions): Middleware {
       })
       .catch((error: unknown) => {
         if (error instanceof WritError) onError(error);
-        const { status, message } = rejection(error);
+        const { status, message, refusal } = rejection(error);
         if (status === 401) response.setHeader("www-authenticate", "Bearer");
-        response.writeHead(status, { "content-type": "text/plain" }).end(`${message}\n`);
+        response.statusCode = status;
+        if (options.refuse) return options.refuse(refusal, request, response);
+        return response.setHeader("content-type", "text/plain").end(`${message}\n`);
       })
       .catch(next);
   };
@@ -147,60 +158,79 @@ function guard(options: MiddlewareOptions) {
     if (!subject.bearer_token && !subject.principal && !subject.request) throw noCredential();
     const context: Context = { "aws:SecureTransport": origin.startsWith("https:") };
     if (ip) context["aws:SourceIp"] = ip.replace(/^::ffff:(?=\d+\.)/, "");
-    const allowed = await checkRoute(options, route, values, request, { subject, context });
-    const access = { ...allowed, subject: subject as Credential, context };
-    request.writ = Object.defineProperty(access, "subject", { enumerable: false });
+    const { allow, ...loaded } = await checkRoute(options, route, values, request, {
+      subject,
+      context,
+    });
+    const principal = subject.principal ?? allow.principal ?? "";
+    const access = { principal, ...loaded, subject: subject as Credential, context };
+    request.writ = Object.defineProperties(access, {
+      subject: { enumerable: false },
+      claims: { value: allow.claims ?? {} },
+    });
   };
 }
 
 async function checkRoute(
   options: MiddlewareOptions,
-  { action, resource, absent }: Exclude<Route, { public: true }>,
+  route: Exclude<Route, { public: true }>,
   values: PathValues,
   request: Request,
   caller: { subject: Subject; context: Context },
-): Promise<Pick<Access, "principal" | "row">> {
-  const check = { ...caller.subject, context: caller.context, action };
+): Promise<{ allow: Allow; row?: unknown }> {
+  const [{ client }, { subject, context }] = [options, caller];
+  if ("authenticated" in route) {
+    const call = client.authenticate({ ...subject, context, service: route.authenticated });
+    return { allow: await required(options, subject, call, {}) };
+  }
+  const { action, resource, absent } = route;
+  const ask = (check: Check, reason: Refusal["reason"]) => {
+    const call = client.require({ ...check, verdict_only: true });
+    return required(options, subject, call, { reason, action });
+  };
+  const check = { ...subject, context, action };
   if (typeof resource === "string") {
     const isStrict = absent ? absent.join() !== "*" : resource.includes("{");
     const keys = isStrict ? { strict: true, absent } : {};
-    let principal = "";
-    for (const arn of resources(resource, values)) {
-      principal = await requireAllow(options, { ...check, ...keys, resource: arn });
-    }
-    return { principal };
+    const [arn = "", ...others] = resources(resource, values);
+    const allow = await ask({ ...check, ...keys, resource: arn }, "denied");
+    for (const other of others) await ask({ ...check, ...keys, resource: other }, "denied");
+    return { allow };
   }
   const row = await resource.declaration.load?.(values, request);
   if (!row) {
     // A bad credential must get the same answer as for a row that exists.
     const arn = fill(resource.declaration.arn, (name) => values[name] ?? "");
-    await requireAllow(options, { ...check, resource: arn, strict: true });
-    throw denial(caller.subject);
+    await ask({ ...check, resource: arn }, "missing");
+    throw denial(subject, { reason: "missing", action });
   }
-  return { principal: await requireAllow(options, resource.toCheck(caller, action, row)), row };
+  return { allow: await ask(resource.toCheck(caller, action, row), "hidden"), row };
 }
 
-/** Returns the client's principal if Writ allows the check. */
-async function requireAllow(options: MiddlewareOptions, check: Check): Promise<string> {
-  const { client, onUnidentified = console.warn } = options;
+/** Returns the call's allow. A deny rejects with these details. */
+async function required(
+  { onUnidentified = console.warn }: MiddlewareOptions,
+  subject: Subject,
+  call: Promise<Allow>,
+  details: Details,
+): Promise<Allow> {
   try {
-    const allow = await client.require({ ...check, verdict_only: true });
-    return check.principal ?? allow.principal ?? "";
+    return await call;
   } catch (error) {
     if (!(error instanceof DeniedError)) throw error;
-    if (!error.deny.error) throw denial(check);
+    if (!error.deny.error) throw denial(subject, details);
     const { code, message } = error.deny.error;
     // No part of a signed request may reach the log, so its refusal gives only the code.
-    const cause = check.request ? code : `${code} ${JSON.stringify(message)}`;
+    const cause = subject.request ? code : `${code} ${JSON.stringify(message)}`;
     onUnidentified(`Writ cannot identify the client: ${cause}`);
-    if (code === "NoSuchEntity") throw denial(check);
+    if (code === "NoSuchEntity") throw denial(subject, { ...details, reason: "denied" });
     throw new Rejection(401, "the credential is not valid");
   }
 }
 
 /** A visitor may get access by signing in. */
-function denial({ principal }: Subject): Rejection {
-  return principal === ANONYMOUS ? noCredential() : new Rejection(403, "access denied");
+function denial({ principal }: Subject, details: Details): Rejection {
+  return principal === ANONYMOUS ? noCredential() : new Rejection(403, "access denied", details);
 }
 
 function noCredential(): Rejection {

@@ -2,10 +2,12 @@
 
 import type { IncomingMessage } from "node:http";
 
+import { withClaims } from "./claims.js";
 import type { Client } from "./client.js";
 import { encoded, type FieldType, type ItemType, parsed, READERS, readField } from "./facts.js";
 import { fill, templateProblem } from "./template.js";
 import type {
+  Allow,
   Check,
   ColumnType,
   Consistency,
@@ -14,6 +16,7 @@ import type {
   Question,
   Relation,
   Subject,
+  Value,
 } from "./types.js";
 
 const BATCH_CHECKS_MAX = 1000;
@@ -22,6 +25,11 @@ const BATCH_BYTES_MAX = 512 << 10;
 /** A node takes 5,000 values in a check. The rest is for the caller's own context. */
 const ROW_VALUES_MAX = 4800;
 const VARIABLE_TYPES = ["text", "char", "enum", "integer", "uuid"] as const;
+/** It stands for the id of a row that has none yet. */
+const NEW_ID = "*";
+
+/** The values of each condition key. `undefined` is unknown. */
+type Values = Record<string, Value[] | undefined>;
 
 export interface Column<Type = FieldType> {
   type: Type;
@@ -36,6 +44,11 @@ export interface RelatedList {
   relation: Omit<Relation, "type"> & { type?: ItemType };
   /** The row's property with the values, as an array or as its JSON text. */
   field: string;
+  /**
+   * For a parent: the row's foreign key, and the key of the loaded parent. The values are unknown
+   * if the two differ. `field` then has an array or one value. Each can be a path: `project.id`.
+   */
+  keys?: readonly [string, string];
 }
 
 export interface Declaration<Row> {
@@ -71,17 +84,42 @@ export class Resource<Row extends object = object> {
 
   /** Throws a `TypeError` if a variable is unreadable, because an ARN cannot be unknown. */
   arn(row: Row): string {
-    const { arn, variables } = this.declaration;
-    return fill(arn, (name) => {
-      const values = variables[name] && read(variables[name], row);
-      if (!values) throw new TypeError(`resource ${arn}: the row has no readable \`${name}\``);
-      return values.join("");
-    });
+    return this.#arn(row);
   }
 
   /** Returns the argument for `Client.check` or `Client.require`. */
   toCheck({ subject, context }: Caller, action: string, row: Row): Check {
     return { ...subject, ...this.#describe(row, context), action };
+  }
+
+  /** Decides on a new row, which needs no id. A deny is `null`. */
+  async checkCreate(
+    client: Client,
+    caller: Caller,
+    action: string,
+    row: Partial<Row>,
+    options: Consistency = {},
+  ): Promise<Allow | null> {
+    // Only the last variable can be missing: another could name a tenant.
+    const id = /\{([^{]*)\}[^{]*$/.exec(this.declaration.arn)?.[1];
+    const state = [this.#arn(row, id), this.#values(row)] as const;
+    return this.#checkWrite(client, caller, action, [state], options);
+  }
+
+  /** Allows a change if it allows the row both before and after it. A deny is `null`. */
+  async checkUpdate(
+    client: Client,
+    caller: Caller,
+    action: string,
+    before: Row,
+    after: Row,
+    options: Consistency = {},
+  ): Promise<Allow | null> {
+    if (before === after) throw new TypeError("`before` is the changed row: change a copy");
+    const values = this.#values(after);
+    for (const key of unverified(this.declaration, before, after)) values[key] = undefined;
+    const states = [[this.#arn(before), this.#values(before)], [this.#arn(after), values]] as const;
+    return this.#checkWrite(client, caller, action, states, options);
   }
 
   /** Returns the argument for `Client.plan`. */
@@ -110,18 +148,75 @@ export class Resource<Row extends object = object> {
     return rows.map((_, at) => new Set(actions.filter((_, i) => allows[at * actions.length + i])));
   }
 
+  async #checkWrite(
+    client: Client,
+    { subject, context }: Caller,
+    action: string,
+    states: readonly (readonly [string, Values])[],
+    options: Consistency,
+  ): Promise<Allow | null> {
+    const checks = states.map((state) => ({ ...this.#question(...state, context), action }));
+    const allows = await client.batchFor(subject, checks, options);
+    const values = Object.entries(states[allows.indexOf(null)]?.[1] ?? {});
+    const unknown = values.flatMap(([key, known]) => (known ? [] : [key]));
+    if (unknown.length > 0) {
+      client.warnOnce(
+        `${action} was denied for a row with unknown keys: ${JSON.stringify(unknown)}. ` +
+          "Give each a value, or declare the `keys` of its relation.",
+      );
+    }
+    const last = allows.at(-1);
+    return last && !allows.includes(null) ? withClaims(last, subject) : null;
+  }
+
+  /** The variable `id` may be missing. */
+  #arn(row: object, id?: string): string {
+    const { arn, variables } = this.declaration;
+    return fill(arn, (name) => {
+      const variable = variables[name];
+      if (variable && name === id && (fieldOf(variable, row) ?? null) === null) return NEW_ID;
+      const values = variable && read(variable, row);
+      if (!values) throw new TypeError(`resource ${arn}: the row has no readable \`${name}\``);
+      return values.join("");
+    });
+  }
+
+  #values(row: object): Values {
+    const sources = Object.entries(this.declaration.attributes ?? {});
+    return Object.fromEntries(sources.map(([key, source]) => [key, read(source, row)]));
+  }
+
   #describe(row: Row, shared: Facts | undefined): Omit<Question, "action"> {
-    const { attributes = {}, absent } = this.declaration;
-    const context = { ...shared };
-    const keys = Object.entries(attributes).map(([key, it]) => ({ key, values: read(it, row) }));
-    keys.sort((one, other) => (one.values?.length ?? 0) - (other.values?.length ?? 0));
+    return this.#question(this.#arn(row), this.#values(row), shared);
+  }
+
+  #question(resource: string, own: Values, shared: Facts | undefined): Omit<Question, "action"> {
+    const [context, keys] = [{ ...shared }, Object.entries(own)];
+    keys.sort(([, one], [, other]) => (one?.length ?? 0) - (other?.length ?? 0));
     let count = 0;
-    for (const { key, values } of keys) {
+    for (const [key, values] of keys) {
       count += values?.length ?? 0;
       context[key] = count <= ROW_VALUES_MAX ? values : undefined;
     }
-    return { resource: this.arn(row), context, absent, strict: true };
+    return { resource, context, absent: this.declaration.absent, strict: true };
   }
+}
+
+/** Returns the keys from other tables that may still be those of an earlier parent. */
+function unverified(declaration: Declaration<unknown>, before: object, after: object): string[] {
+  const { variables, attributes = {} } = declaration;
+  const tableOf = ({ column }: Column) => column.replace(/\.?[^.]*$/, "");
+  const tables = new Set(["", ...Object.values(variables).map(tableOf)]);
+  const isKept = (references: string) => (source: Column | RelatedList) =>
+    "column" in source &&
+    [references, references.replace(/.*\./, "")].includes(source.column) &&
+    JSON.stringify(read(source, before) ?? 0) === JSON.stringify(read(source, after) ?? 1);
+  const isVerified = (source: Column | RelatedList) =>
+    "column" in source
+      ? tables.size === 1 || tables.has(tableOf(source))
+      : (source.keys ??
+        Object.values({ ...variables, ...attributes }).some(isKept(source.relation.references)));
+  return Object.entries(attributes).flatMap(([key, source]) => (isVerified(source) ? [] : [key]));
 }
 
 function findProblem(declaration: Declaration<unknown>): string | undefined {
@@ -167,11 +262,32 @@ function planFields({ arn, variables, attributes }: Declaration<unknown>) {
   return { columns, types: Object.fromEntries(types), relations };
 }
 
-function read(source: Column | RelatedList, row: object) {
-  const isRelation = "relation" in source;
-  const field = isRelation ? source.field : (source.field ?? source.column.replace(/.*\./, ""));
-  const value: unknown = Reflect.get(row, field);
-  return readField(typeOf(source), isRelation && typeof value === "string" ? parsed(value) : value);
+function read(source: Column | RelatedList, row: object): Value[] | undefined {
+  if ("column" in source) return readField(source.type, fieldOf(source, row));
+  if (!source.keys) {
+    const value: unknown = Reflect.get(row, source.field);
+    return readField(typeOf(source), typeof value === "string" ? parsed(value) : value);
+  }
+  const [own, loaded] = source.keys.map((path) => keyText(follow(row, path)));
+  if (own === undefined || own !== loaded) return undefined;
+  const value = own === null ? null : follow(row, source.field);
+  return readField(typeOf(source), Array.isArray(value) ? value : [value]);
+}
+
+function fieldOf({ field, column }: Column<string>, row: object): unknown {
+  return Reflect.get(row, field ?? column.replace(/.*\./, ""));
+}
+
+/** Reads a path such as `project.id`, which is `null` if the parent is. */
+function follow(row: object, path: string): unknown {
+  const step = (value: unknown, name: string): unknown =>
+    typeof value === "object" ? value && Reflect.get(value, name) : undefined;
+  return path.split(".").reduce(step, row);
+}
+
+function keyText(key: unknown): string | null | undefined {
+  const isKey = typeof key === "string" || typeof key === "number" || typeof key === "bigint";
+  return isKey ? String(key) : key === null ? null : undefined;
 }
 
 function typeOf(source: Column | RelatedList): FieldType {

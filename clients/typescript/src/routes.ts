@@ -27,15 +27,44 @@ export type Route = { methods: readonly string[]; path: string } & (
     }
   | { action: string; resource: Resource; absent?: never; public?: never }
   | { public: true; action?: never; resource?: never }
+  | {
+      /** The rule needs only a valid caller. The value is the prefix of your actions. */
+      authenticated: string;
+      action?: never;
+      resource?: never;
+      public?: never;
+    }
 );
+
+/** A request that does not reach the application, with the default answer's status and text. */
+export interface Refusal {
+  status: number;
+  message: string;
+  /** `hidden` is a deny for a loaded row, and `missing` means that `load` found none. */
+  reason: (typeof REASONS)[keyof typeof REASONS] | "hidden" | "missing" | "no_rule";
+  /** The rule's action, if Writ has denied it. */
+  action?: string;
+}
+
+const REASONS = {
+  400: "invalid",
+  401: "unauthenticated",
+  403: "denied",
+  413: "too_large",
+  503: "unavailable",
+} as const;
 
 /** The middleware answers a request itself. */
 export class Rejection extends Error {
+  readonly refusal: Refusal;
+
   constructor(
-    readonly status: number,
+    readonly status: keyof typeof REASONS,
     message: string,
+    details: Partial<Pick<Refusal, "reason" | "action">> = {},
   ) {
     super(message);
+    this.refusal = { status, message, reason: REASONS[status], ...details };
   }
 }
 
@@ -120,7 +149,7 @@ export function find(rules: readonly Rule[], method: string, target: string): [R
   }
   throw missed.length > 0
     ? new Rejection(400, "the path misses its rule by letter case or a final slash")
-    : new Rejection(403, "no rule matches the request");
+    : new Rejection(403, "no rule matches the request", { reason: "no_rule" });
 }
 
 /** Returns the ARNs that a request needs. The application may ignore a slash after `{*name}`. */
@@ -175,7 +204,14 @@ function findProblem(route: Route, names: string[]): string | undefined {
   }
   if (new Set(names).size < names.length) return "the path repeats a variable";
   if (route.public === true) {
-    return "action" in route || "resource" in route ? "a public rule has no action" : undefined;
+    const hasMore = "action" in route || "resource" in route || "authenticated" in route;
+    return hasMore ? "a public rule has no action" : undefined;
+  }
+  if ("authenticated" in route) {
+    const hasMore = "action" in route || "resource" in route;
+    const service: unknown = route.authenticated;
+    if (!hasMore && typeof service === "string" && /^[\w-]+$/.test(service)) return undefined;
+    return "`authenticated` takes the prefix of your actions, alone";
   }
   const { action, resource } = route;
   if (!/^[\w-]+:[\w-]+$/.test(action)) return "the action must be `service:Action`";

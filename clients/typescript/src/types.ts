@@ -12,6 +12,8 @@ export interface ClientOptions {
   timeoutMs?: number;
   /** After a failover, the time between two tries of the first node. The default is 30,000. */
   failbackMs?: number;
+  /** Gets each mistake in a declaration or a policy once. The default is `console.warn`. */
+  onWarning?: (message: string) => void;
 }
 
 /** An access key, or a session's credentials. Operations that return a credential need one. */
@@ -47,7 +49,7 @@ export type Keys = {
 };
 
 export type ScalarType = "text" | "enum" | "integer" | "number" | "boolean" | "uuid" | "time";
-export type ColumnType = ScalarType | `${ScalarType}[]` | "json";
+export type ColumnType = ScalarType | `${ScalarType}[]` | "json" | "json_scalars";
 
 /** A row's values are the `column` of each row in `table` whose `key` equals `references`. */
 export interface Relation {
@@ -88,6 +90,12 @@ export type Question = Keys & {
   explain?: boolean;
   verdict_only?: boolean;
 };
+
+/** Asks whether the subject is valid. `service` is the prefix of the application's actions. */
+export type Authentication = Subject & { service: string; context?: Facts };
+
+/** The payload of a JWT. */
+export type Claims = Readonly<Record<string, unknown> & { sub?: string }>;
 
 /** Asks for the rows on which the subject may perform an action. */
 export type PlanRequest = Subject & Keys & {
@@ -140,6 +148,10 @@ interface Decided extends Freshness {
   principal?: string;
   statements: Statement[];
   explanation?: Record<string, unknown>;
+  /** Set if the `bearer_token` is a JWT that Writ has verified. It is not enumerable. */
+  claims?: Claims;
+  /** The resource keys that policies use, and that a denied strict check omitted. */
+  undeclared_keys?: string[];
 }
 
 export interface Allow extends Decided {
@@ -163,6 +175,8 @@ export interface Plan extends Freshness {
   parameters?: string[];
   principal?: string;
   error?: ErrorDetail;
+  /** The resource keys that policies use, and that a strict request omitted. */
+  undeclared_keys?: string[];
 }
 
 export interface NodeLag {

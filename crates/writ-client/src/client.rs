@@ -8,11 +8,12 @@ use serde_json::{Value, json};
 use tokio::time::Instant;
 
 use crate::{
-    AccessKey, ChangeBatch, Changes, Check, Decision, Error, InvalidSetting, Operation, Plan,
-    PlanRequest, Subject, TypedCheck, TypedPlanRequest, Wait, WaitOutcome, Watch,
+    AccessKey, Caller, ChangeBatch, Changes, Check, Decision, Error, InvalidSetting, Operation,
+    Plan, PlanRequest, Subject, TypedCheck, TypedPlanRequest, Wait, WaitOutcome, Watch,
     credential::{Credential, is_plain},
     nodes::{Attempt, Input, Nodes, root_cause},
     tokens::Tokens,
+    warnings::Warnings,
 };
 
 /// A node that is behind gets this part of its time to catch up, and the rest to report its lag.
@@ -28,6 +29,7 @@ const CHANGES: &str = "/v1/changes";
 pub struct Client {
     nodes: Arc<Nodes>,
     tokens: Arc<Tokens>,
+    pub(crate) warnings: Arc<Warnings>,
     timeout: Duration,
 }
 
@@ -94,12 +96,21 @@ impl Client {
 
     /// Decides one check.
     pub async fn check(&self, check: &Check) -> Result<Decision, Error> {
-        self.one("/v1/check", check, &check.consistency_token).await
+        self.decide("/v1/check", check, check).await
     }
 
     /// Verifies a client's request or bearer token, and decides for that client.
     pub async fn authorize(&self, check: &Check) -> Result<Decision, Error> {
-        self.one("/v1/authorize", check, &check.consistency_token).await
+        self.decide("/v1/authorize", check, check).await
+    }
+
+    /// Allows any valid caller of your account, unless a policy denies it every action. `service`
+    /// is the prefix of your actions.
+    pub async fn authenticate(&self, caller: &Caller, service: &str) -> Result<Decision, Error> {
+        let mut body = json!(caller.subject);
+        (body["service"], body["context"]) = (service.into(), json!(caller.context));
+        let decision = self.one("/v1/authenticate", &body, &caller.consistency_token).await;
+        decision.map(|it: Decision| it.with_claims(&caller.subject))
     }
 
     /// Decides up to 1,000 checks, in order. Each answer covers the tokens of all checks.
@@ -114,7 +125,7 @@ impl Client {
             Subject::Principal(_) => "/v1/check",
             Subject::Request(_) | Subject::BearerToken(_) => "/v1/authorize",
         };
-        self.one(path, typed, &typed.check.consistency_token).await
+        self.decide(path, typed, &typed.check).await
     }
 
     /// As [`Self::batch`]. The request carries the first check's subject only once.
@@ -125,7 +136,11 @@ impl Client {
             fields.retain(|name, value| shared.get(name) != Some(value));
         }
         let given = checks.iter().filter_map(|it| it.check.consistency_token.clone()).collect();
-        self.many(shared, &items, given).await
+        let decisions = self.many(shared, &items, given).await?;
+        for (typed, decision) in checks.iter().zip(&decisions) {
+            self.warnings.undeclared(&typed.check.action, &decision.undeclared_keys);
+        }
+        Ok(decisions)
     }
 
     /// Returns a filter for the rows that a check would allow.
@@ -135,7 +150,10 @@ impl Client {
 
     /// As [`Self::plan`], with every column type and with relations.
     pub async fn plan_typed(&self, typed: &TypedPlanRequest) -> Result<Plan, Error> {
-        self.one("/v1/plan", &typed.body(), &typed.request.consistency_token).await
+        let plan: Plan =
+            self.one("/v1/plan", &typed.body(), &typed.request.consistency_token).await?;
+        self.warnings.undeclared(&typed.request.action, &plan.undeclared_keys);
+        Ok(plan)
     }
 
     /// Waits for a token's writes to propagate.
@@ -223,6 +241,17 @@ impl Client {
     /// ```
     pub fn watch(&self, after: Option<String>) -> Watch {
         Watch::new(self.clone(), after)
+    }
+
+    async fn decide(
+        &self,
+        path: &str,
+        request: &impl Serialize,
+        check: &Check,
+    ) -> Result<Decision, Error> {
+        let decision: Decision = self.one(path, request, &check.consistency_token).await?;
+        self.warnings.undeclared(&check.action, &decision.undeclared_keys);
+        Ok(decision.with_claims(&check.subject))
     }
 
     async fn one<T: DeserializeOwned>(
@@ -336,7 +365,7 @@ impl Builder {
             .build()
             .map_err(|error| InvalidSetting::Tls { cause: root_cause(&error) })?;
         let nodes = Arc::new(Nodes::new(http, &endpoints, credential, failback)?);
-        Ok(Client { nodes, tokens: Arc::default(), timeout })
+        Ok(Client { nodes, tokens: Arc::default(), warnings: Arc::default(), timeout })
     }
 }
 

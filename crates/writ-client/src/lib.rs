@@ -30,6 +30,7 @@ mod resource;
 mod template;
 mod tokens;
 mod typed;
+mod warnings;
 
 pub use self::{
     changes::{ChangeBatch, ChangeEvent, Changes, Watch},
@@ -39,8 +40,8 @@ pub use self::{
     facts::{Fact, FieldType, Type},
     operation::Operation,
     replies::{
-        Decision, ErrorDetail, FieldFate, NodeLag, Plan, PlanKind, Statement, Verdict, WaitOutcome,
-        WaitResult,
+        Claims, Decision, ErrorDetail, FieldFate, NodeLag, Plan, PlanKind, Statement, Verdict,
+        WaitOutcome, WaitResult,
     },
     requests::{
         Check, ColumnType, Context, Dialect, PlanRequest, SignedRequest, Stage, Subject, Wait,

@@ -1,7 +1,13 @@
 //! The answers of a node.
 
+use base64::{Engine as _, prelude::BASE64_URL_SAFE_NO_PAD};
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
+use serde_json::{Map, Value};
+
+use crate::Subject;
+
+/// The payload of a JWT.
+pub type Claims = Map<String, Value>;
 
 /// The answer to a check.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -26,6 +32,25 @@ pub struct Decision {
     /// The age of the node's news from the writers.
     #[serde(default)]
     pub staleness_ms: u64,
+    /// The payload of the subject's bearer token, if that is a JWT which Writ has verified.
+    #[serde(skip)]
+    pub claims: Claims,
+    /// The resource keys that policies use, and that a denied strict check omitted.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub undeclared_keys: Vec<String>,
+}
+
+impl Decision {
+    pub(crate) fn with_claims(self, subject: &Subject) -> Self {
+        // A node names the principal only of a credential that it has verified.
+        let (Subject::BearerToken(token), Some(_), None) = (subject, &self.principal, &self.error)
+        else {
+            return self;
+        };
+        let payload = token.split('.').nth(1).unwrap_or_default().trim_end_matches('=');
+        let payload = BASE64_URL_SAFE_NO_PAD.decode(payload).unwrap_or_default();
+        Self { claims: serde_json::from_slice(&payload).unwrap_or_default(), ..self }
+    }
 }
 
 /// The kind of a decision.
@@ -86,6 +111,9 @@ pub struct Plan {
     pub consistency_token: String,
     /// The age of the node's news from the writers.
     pub staleness_ms: u64,
+    /// The resource keys that policies use, and that a strict request omitted.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub undeclared_keys: Vec<String>,
 }
 
 /// The kind of a plan.

@@ -2,6 +2,8 @@
 //!
 //! **Invariants.** Checks and plans are strict, and have the same keys with the same types.
 
+mod writes;
+
 use std::{collections::BTreeMap, fmt, pin::Pin, sync::Arc};
 
 use http::request::Parts;
@@ -18,6 +20,8 @@ const BATCH_CHECKS_MAX: usize = 1000;
 const BATCH_BYTES_MAX: usize = 512 << 10;
 /// A node takes 5,000 values in a check. The rest is for the caller's own context.
 const ROW_VALUES_MAX: usize = 4800;
+/// It stands for the id of a row that has none yet.
+const NEW_ID: &str = "*";
 
 /// The application's search for a row or a subject.
 pub(crate) type Lookup<T> = Pin<Box<dyn Future<Output = Result<Option<T>, BoxError>> + Send>>;
@@ -70,6 +74,8 @@ struct Field<R> {
     kind: FieldType,
     /// A relation has none.
     column: Option<String>,
+    /// True if `get` compares the row's foreign key with that of the loaded parent.
+    compares_keys: bool,
     get: Box<dyn Fn(&R) -> Fact + Send + Sync>,
 }
 
@@ -85,12 +91,7 @@ impl<R> Resource<R> {
     /// # Errors
     /// When a variable is unreadable, because an ARN cannot be unknown.
     pub fn arn(&self, row: &R) -> Result<String, Error> {
-        let value = |field: &Field<R>| match field.read(row) {
-            Some(values) => Ok((field.name.clone(), values.concat())),
-            None => Err(Error::UnreadableRow { variable: field.name.clone() }),
-        };
-        let values = self.0.variables.iter().map(value).collect::<Result<_, _>>()?;
-        Ok(template::fill(&self.0.arn, &values))
+        self.arn_without(None, row)
     }
 
     /// Returns the argument for [`Client::check_typed`].
@@ -98,16 +99,7 @@ impl<R> Resource<R> {
     /// # Errors
     /// As [`Self::arn`].
     pub fn to_check(&self, caller: &Caller, action: &str, row: &R) -> Result<TypedCheck, Error> {
-        let absent = self.0.absent.clone();
-        let check = TypedCheck { strict: true, absent, ..caller.check(action, self.arn(row)?) };
-        let mut keys = Vec::from_iter(self.0.attributes.iter().map(|it| (&it.name, it.read(row))));
-        keys.sort_by_key(|(_, values)| values.as_ref().map(Vec::len));
-        let mut count = 0;
-        Ok(keys.into_iter().fold(check, |check, (key, values)| {
-            count += values.as_ref().map_or(0, Vec::len);
-            let values = values.filter(|_| count <= ROW_VALUES_MAX);
-            check.with_fact(key, values.map_or(Fact::Unknown, Fact::from))
-        }))
+        Ok(self.with_facts(caller.check(action, self.arn(row)?), |field| field.read(row)))
     }
 
     /// Returns the argument for [`Client::plan_typed`].
@@ -155,6 +147,35 @@ impl<R> Resource<R> {
         Ok(rows.iter().map(|_| actions.iter().copied().filter(&mut is_allowed).collect()).collect())
     }
 
+    /// The variable `id` may be missing.
+    fn arn_without(&self, id: Option<&str>, row: &R) -> Result<String, Error> {
+        let is_missing =
+            |field: &Field<R>| matches!((field.get)(row), Fact::Absent | Fact::Unknown);
+        let value = |field: &Field<R>| match field.read(row) {
+            _ if id == Some(&field.name) && is_missing(field) => Ok(NEW_ID.to_owned()),
+            Some(values) => Ok(values.concat()),
+            None => Err(Error::UnreadableRow { variable: field.name.clone() }),
+        };
+        let values = self.0.variables.iter().map(|field| Ok((field.name.clone(), value(field)?)));
+        Ok(template::fill(&self.0.arn, &values.collect::<Result<_, Error>>()?))
+    }
+
+    fn with_facts(
+        &self,
+        check: TypedCheck,
+        read: impl Fn(&Field<R>) -> Option<Vec<String>>,
+    ) -> TypedCheck {
+        let check = TypedCheck { strict: true, absent: self.0.absent.clone(), ..check };
+        let mut keys = Vec::from_iter(self.0.attributes.iter().map(|it| (&it.name, read(it))));
+        keys.sort_by_key(|(_, values)| values.as_ref().map(Vec::len));
+        let mut count = 0;
+        keys.into_iter().fold(check, |check, (key, values)| {
+            count += values.as_ref().map_or(0, Vec::len);
+            let values = values.filter(|_| count <= ROW_VALUES_MAX);
+            check.with_fact(key, values.map_or(Fact::Unknown, Fact::from))
+        })
+    }
+
     /// Returns false if a path spells an integer or a UUID of the ARN in another way.
     pub(crate) fn is_canonical(&self, path: &Variables) -> bool {
         self.0.variables.iter().all(|field| match (field.kind, path.get(&field.name)) {
@@ -183,7 +204,7 @@ impl<R> ResourceBuilder<R> {
         G: Fn(&R) -> Fact + Send + Sync + 'static,
     {
         let (name, kind, column) = (name.to_owned(), kind.into(), Some(column.to_owned()));
-        self.variables.push(Field { name, kind, column, get: Box::new(get) });
+        self.variables.push(Field { name, kind, column, compares_keys: false, get: Box::new(get) });
         self
     }
 
@@ -199,7 +220,13 @@ impl<R> ResourceBuilder<R> {
         G: Fn(&R) -> Fact + Send + Sync + 'static,
     {
         let (name, kind, column) = (key.to_owned(), kind.into(), Some(column.to_owned()));
-        self.attributes.push(Field { name, kind, column, get: Box::new(get) });
+        self.attributes.push(Field {
+            name,
+            kind,
+            column,
+            compares_keys: false,
+            get: Box::new(get),
+        });
         self
     }
 
@@ -211,7 +238,29 @@ impl<R> ResourceBuilder<R> {
         let (name, kind) = (key.to_owned(), FieldType::Array(relation.kind));
         self.relations.insert(name.clone(), relation);
         let get = Box::new(move |row: &R| get(row).parsed());
-        self.attributes.push(Field { name, kind, column: None, get });
+        self.attributes.push(Field { name, kind, column: None, compares_keys: false, get });
+        self
+    }
+
+    /// Declares a key whose values come from a parent. `keys` returns the row's foreign key and the
+    /// key of the loaded parent, and the values are unknown if they differ. `get` returns one value
+    /// or a list.
+    pub fn parent<K, G>(mut self, key: &str, relation: Relation, keys: K, get: G) -> Self
+    where
+        K: Fn(&R) -> [Fact; 2] + Send + Sync + 'static,
+        G: Fn(&R) -> Fact + Send + Sync + 'static,
+    {
+        let (name, kind) = (key.to_owned(), FieldType::Array(relation.kind));
+        self.relations.insert(name.clone(), relation);
+        let get = Box::new(move |row: &R| match keys(row).map(|key| key.values()) {
+            [own, loaded] if own.is_none() || own != loaded => Fact::Unknown,
+            [own, _] if own == Some(Vec::new()) => Fact::Absent,
+            _ => match get(row) {
+                list @ Fact::List(_) => list,
+                one => Fact::List(vec![one]),
+            },
+        });
+        self.attributes.push(Field { name, kind, column: None, compares_keys: true, get });
         self
     }
 

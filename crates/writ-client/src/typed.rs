@@ -106,6 +106,10 @@ impl Relation {
         Self { fields, kind: Type::Text }
     }
 
+    pub(crate) fn references(&self) -> &str {
+        self.fields["references"].as_str().unwrap_or_default()
+    }
+
     /// Sets the type of `column`. The default is text.
     pub fn with_type(self, kind: Type) -> Self {
         Self { kind, ..self }

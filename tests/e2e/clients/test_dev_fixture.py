@@ -13,10 +13,12 @@ import boto3
 import pytest
 from support.calls import refusal
 from support.cluster import NOT_PROPAGATED, ROOT, binary, dev_cluster, eventually, token_of
-from support.python_library import load_library
+from support.issuer import Issuer
+from support.python_library import HOST, SETTINGS, load_library
 from support.sign_in import ADMINISTRATOR
 from support.statements import allow, policy
 
+ISSUER = Issuer(f"https://{HOST}")
 FAILING = """
 
 import pytest
@@ -39,9 +41,14 @@ def library(installed):
 @pytest.fixture(scope="module")
 def running(library, tmp_path_factory):
     out = tmp_path_factory.mktemp("report")
-    yield from library.pytest_plugin._running(str(binary()), ["--lag=1h", f"--report={out}"])
+    keys, config = out / "keys.json", out / "writ.toml"
+    keys.write_text(json.dumps(ISSUER.keys.set()))
+    config.write_text(f'{SETTINGS}\n[web_identity]\nkey_files = ["{ISSUER.url}={keys}"]\n')
+    flags = ["--lag=1h", f"--report={out}", f"--config={config}"]
+    yield from library.pytest_plugin._running(str(binary()), flags)
     assert json.loads((out / "report.json").read_text())["not_compared"] == []
     assert not re.search("panicked|alarm", (out / "nodes.log").read_text())
+    assert "test_dev_fixture.py::test_" in (out / "timeline.html").read_text()
 
 
 @pytest.fixture
@@ -176,6 +183,50 @@ def test_a_stale_summary_names_the_count_that_differs(writ_dev):
     assert found["current_answer"] == "success, with Users=1"
 
 
+def test_a_stale_page_counts_its_items_and_the_missed_writes(writ_dev, request):
+    for number in range(12):
+        iam(writ_dev, 1).create_user(UserName=f"u{number}")
+    iam(writ_dev, 3).list_users(MaxItems=5)
+    [found] = writ_dev.stale_answers()
+    assert found["answer"] == "success, with 0 users, not 5"
+    assert (found["missed_writes"], found["call"]["test"]) == (12, request.node.nodeid)
+
+
+def test_a_token_rule_applies_to_the_account_of_each_test(writ_dev):
+    own = iam(writ_dev, 1, "/~all/")
+    own.create_open_id_connect_provider(Url=ISSUER.url, ClientIDList=["web"])
+    own.create_user(UserName="ada")
+    own.attach_user_policy(UserName="ada", PolicyArn=ADMINISTRATOR)
+    token = ISSUER.token(sub="ada")
+    decision = writ_dev.client().check(bearer_token=token, action="docs:Read", resource="*")
+    assert decision and decision.principal == f"arn:aws:iam::{writ_dev.account_id}:user/ada"
+
+
+@pytest.fixture
+def real_keys(tmp_path, monkeypatch):
+    """Stands for the developer's own variables and files."""
+    (tmp_path / ".aws").mkdir()
+    keys = "aws_access_key_id = REAL\naws_secret_access_key = REAL\n"
+    (tmp_path / ".aws/credentials").write_text(f"[default]\n{keys}")
+    with pytest.MonkeyPatch.context() as patch:
+        for name in "AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY":
+            patch.setenv(name, "REAL")
+        patch.setenv("HOME", str(tmp_path))
+        patch.setenv("AWS_ENDPOINT_URL_S3", "http://127.0.0.1:1")
+        yield
+        monkeypatch.undo()
+
+
+def test_nothing_in_a_test_brings_real_keys_back(real_keys, writ_dev, monkeypatch):
+    monkeypatch.undo()
+    assert os.environ["AWS_ENDPOINT_URL"] == writ_dev.endpoint
+    assert os.environ["AWS_ENDPOINT_URL_S3"] == "http://127.0.0.1:1"
+    assert boto3.client("sts").get_caller_identity()["Account"] == writ_dev.account_id
+    for name in writ_dev.environment.keys() - {"AWS_EC2_METADATA_DISABLED"}:
+        monkeypatch.delenv(name, raising=False)
+    assert boto3.Session().get_credentials() is None
+
+
 def test_an_old_identity_is_a_stale_answer_of_sts(writ_dev):
     first = iam(writ_dev, 1)
     first.create_user(UserName="before")
@@ -266,7 +317,7 @@ def test_the_installed_plugin_runs_the_guides_test_and_explains_a_failure(instal
     guide = (ROOT / "docs/integrate/testing.md").read_text()
     sample = re.findall("```python\n(.*?)```", guide, re.S)[-1]
     (tmp_path / "test_guide.py").write_text(sample + FAILING)
-    (tmp_path / "pytest.ini").write_text("[pytest]\nwrit_dev_flags = --lag 1h\n")
+    (tmp_path / "pytest.ini").write_text("[pytest]\nwrit_dev_flags = --route aws\n")
     env = os.environ | {"PYTHONPATH": str(installed("python")), "WRIT_BIN": str(binary())}
     command = [Path(sys.executable).with_name("pytest"), "--tb=short", "test_guide.py"]
     done = subprocess.run(

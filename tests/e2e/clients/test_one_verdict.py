@@ -4,6 +4,7 @@ import json
 import os
 from collections import Counter
 from random import Random
+from uuid import UUID
 
 import boto3
 import pytest
@@ -16,11 +17,12 @@ from starlette.testclient import TestClient
 from support import typed_notes
 from support.gateways import allow, deny, send, sign
 from support.python_library import DATABASES, NOTE, ROLE, notes_node, open_engine
-from support.typed_notes import COLUMNS, IDS, ROW_TESTS, Level, Note, Share
+from support.typed_notes import COLUMNS, IDS, ROW_TESTS, Folder, Level, Member, Note, Share
 
 SEED = os.environ.get("WRIT_VERDICT_SEED", "1")
 POLICIES = int(os.environ.get("WRIT_VERDICT_POLICIES", 2 * len(ROW_TESTS)))
 READ = "docs:Read"
+PARENT_KEYS = ["docs:org", "docs:members"]
 
 
 @pytest.fixture(scope="module")
@@ -42,7 +44,8 @@ def node(tmp_path_factory, installed):
 def db(request):
     with open_engine(request.param) as engine, Session(engine) as db:
         typed_notes.Base.metadata.create_all(engine)
-        db.add_all([*typed_notes.rows(Random(SEED)), Share(grantee="group/hr")])
+        db.add_all([*typed_notes.folders(), Share(grantee="group/hr")])
+        db.add_all(typed_notes.rows(Random(SEED)))
         db.commit()
         yield db
 
@@ -59,6 +62,8 @@ class Application:
             "id": Note.id,
             "docs:readers": related(Note.shares, Share.grantee),
             "docs:editors": related(Note.shares, Share.grantee, where),
+            "docs:org": related(Note.folder, Folder.org),
+            "docs:members": related(Note.folder, related(Folder.members, Member.user)),
         }
         self.notes = self.declare(self.fields)
         routes = [asgi.Route("GET", "/notes/{id}", READ, self.notes)]
@@ -157,6 +162,66 @@ def compare(application, random, statements, claim, claims):
     return counts
 
 
+def test_the_check_of_a_write_agrees_with_the_lists_before_and_after_it(node, db):
+    notes, counts = Application(node, db).notes, Counter()
+    # Each second policy tests the parent.
+    keys = [key for own in ROW_TESTS for key in (own, Random(own).choice(PARENT_KEYS))]
+    for number in range(POLICIES):
+        random, key = Random(f"{SEED} {db.bind.name} write {number}"), keys[number % len(keys)]
+        claim, claims = typed_notes.claims(random)
+        statements = typed_notes.policy(random, key, claim)
+        node.set_policy("user", "ada", *statements)
+        subject = {"bearer_token": node.issuer.token(sub="ada", **claims)}
+        listed = select(Note.id).where(notes.filter(node.writ.plan(**notes.plan(READ, **subject))))
+        earlier = set(db.scalars(listed))
+        for kind in "unsaved", "edited", "moved":
+            for is_flushed in False, True:
+                with db.no_autoflush:
+                    note, before = write(db, random, notes, kind, key.removeprefix("docs:"))
+                if is_flushed:
+                    db.flush()
+                if before:
+                    verdict = node.writ.check_update(notes, READ, before, note, **subject).allowed
+                else:
+                    verdict = node.writ.check_create(notes, READ, note, **subject).allowed
+                assert is_flushed or before or note in db.new
+                wanted = note.id in set(db.scalars(listed)) and (not before or note.id in earlier)
+                # Only the database can compute `large`.
+                is_exact = is_flushed or "docs:large" not in str(statements)
+                case = f"seed {SEED}, policy {number}, {kind}: {json.dumps([statements, claims])}"
+                assert verdict == wanted if is_exact else verdict <= wanted, case
+                counts[kind, verdict] += 1
+                counts[kind, "left"] += note.id in earlier and not wanted
+                db.rollback()
+    print(f"{POLICIES * 6} writes agree on {db.bind.name}: {dict(counts)}")
+    for kind in "unsaved", "edited", "moved":
+        assert min(counts[kind, True], counts[kind, False]) > POLICIES / 4
+    assert counts["edited", "left"] and counts["moved", "left"]
+
+
+def write(db, random, notes, kind, tested):
+    """Returns a pending row, and for an update the snapshot before it."""
+    if kind == "unsaved":
+        note, before, names = Note(id=UUID(int=1)), None, list(typed_notes.VALUES)
+        db.add(note)
+    else:
+        note = db.get(Note, random.choice(IDS))
+        before, names = notes.snapshot(note), random.sample(list(typed_notes.VALUES), 3)
+    if kind != "moved":
+        for name in [*names, tested]:
+            if name in typed_notes.VALUES and random.random() < 0.9:
+                setattr(note, name, random.choice([*typed_notes.VALUES[name], None]))
+        if random.random() < 0.7:
+            note.shares = typed_notes.shares(random)
+    if kind != "edited":
+        folder_id = random.choice([*typed_notes.FOLDERS, None])
+        if random.random() < 0.5:
+            note.folder_id = folder_id
+        else:
+            note.folder = folder_id and db.get(Folder, folder_id)
+    return note, before
+
+
 @pytest.mark.parametrize(
     ("name", "operator", "value", "is_denied"),
     [
@@ -188,3 +253,46 @@ def test_columns_agrees_with_checks_of_the_attribute(node, db, name, operator, v
     assert set(db.scalars(select(Note.id).where(~where))) == set(IDS) - expected
     checks = [ask | {"resource": NOTE.format(id=id), "context": {key: values[id]}} for id in IDS]
     assert [one.allowed for one in node.writ.batch(checks)] == [id in expected for id in IDS]
+
+
+@pytest.mark.parametrize(
+    ("operator", "value"),
+    [("StringEquals", "SECRET"), ("StringLike", "SEC*"), ("StringNotEquals", "OPEN")],
+)
+def test_columns_refuses_a_policy_that_names_the_stored_name_of_an_enum(node, db, operator, value):
+    """The library of 5e397654 showed policies that name."""
+    node.set_policy(
+        "user", "ada", allow("*"), deny("*", Condition={operator: {"docs:level": value}})
+    )
+    columns = node.library.sqlalchemy.Columns(db.bind.dialect, {"id": Note.id, **COLUMNS})
+    plan = node.writ.plan(principal=node.ada, action=READ, resource=NOTE, **columns.fields)
+    with pytest.raises(ValueError, match="`docs:level` for the stored name"):
+        columns.filter(plan)
+
+
+@pytest.mark.parametrize(
+    ("column", "operator", "value"),
+    [
+        (Note.loose["hr"], "StringEquals", "hr"),
+        (Note.loose[0], "StringEquals", "red"),
+        (Note.amounts, "ForAnyValue:NumericGreaterThan", "1"),
+        (Note.amounts, "ForAnyValue:StringEquals", "2"),
+        (Note.amounts[0], "Bool", "true"),
+    ],
+)
+def test_columns_agrees_with_checks_of_json_members_and_numbers(node, db, column, operator, value):
+    node.set_policy("user", "ada", allow("*"), deny("*", Condition={operator: {"docs:Key": value}}))
+    columns = node.library.sqlalchemy.Columns(db.bind.dialect, {"id": Note.id, "docs:Key": column})
+    ask = {"principal": node.ada, "action": READ}
+    where = columns.filter(node.writ.plan(**ask, resource=NOTE, **columns.fields))
+    row = {
+        "id": node.library.Field("id", "uuid"),
+        "docs:Key": node.library.Field("it", "json_scalars"),
+    }
+    rows = db.execute(select(Note.id, column.label("it"))).mappings().all()
+    buttons = node.writ.allowed_actions(
+        node.library.Resource(NOTE, row), [READ], rows, principal=node.ada
+    )
+    allowed = {row["id"] for row, actions in zip(rows, buttons, strict=True) if actions}
+    assert set(db.scalars(select(Note.id).where(where))) == allowed
+    assert 0 < len(allowed) < len(IDS)

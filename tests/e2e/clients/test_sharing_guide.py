@@ -118,8 +118,15 @@ def client(names):
 
     app = Starlette()
     app.add_route("/notes/{id}", show)
+    app.add_route("/notes", lambda request: JSONResponse(request.scope["writ"].claims))
     exec(block("Routes"), names | {"app": app})
-    return lambda n, **headers: TestClient(app).get(f"/notes/{UUID(int=n)}", headers=headers)
+
+    def get(n=None, **headers):
+        return TestClient(app).get(
+            "/notes" if n is None else f"/notes/{UUID(int=n)}", headers=headers
+        )
+
+    return get
 
 
 def test_a_route_serves_cookies_and_visitors(node, names):
@@ -129,7 +136,7 @@ def test_a_route_serves_cookies_and_visitors(node, names):
     assert get(PUBLIC).json() == ["anonymous", PUBLIC]
     for headers, statuses in [
         ({}, [401, 200, 401, 401]),
-        ({"cookie": f"token={names['token']}"}, [200, 200, 403, 403]),
+        ({"cookie": f"token={names['token']}"}, [200, 200, 404, 404]),
         ({"cookie": f"token={node.issuer.token(sub='nobody')}"}, [403] * 4),
         ({"cookie": "token=bad"}, [401] * 4),
         ({"authorization": "Basic bad"}, [401] * 4),
@@ -143,4 +150,37 @@ def test_the_fake_client_serves_the_middleware(names):
     assert get(SECRET, authorization="Bearer ada").json() == ["ada", SECRET]
     assert names["fake"].requests[0]["context"]["aws:ResourceTag/secret"] is True
     names["fake"].allows = lambda check: False
-    assert get(SECRET, authorization="Bearer ada").status_code == 403
+    assert get(SECRET, authorization="Bearer ada").json() == {"error": "not found"}
+
+
+def test_a_list_needs_only_a_valid_caller_and_gets_its_claims(node, names):
+    get, token = client(names), node.issuer.token(sub="auth0|bob", aud="member")
+    assert get(cookie=f"token={token}").json()["sub"] == "auth0|bob"
+    refused = get()
+    assert (refused.status_code, refused.headers["WWW-Authenticate"]) == (401, "Bearer")
+    assert refused.json() == {"error": "the request has no credential"}
+
+
+def test_a_share_expires(names, allowed):
+    db = names["db"]
+    for n, year in (10, 2020), (11, 2999):
+        db.get(names["Note"], UUID(int=n)).shares[0].expires_at = datetime(year, 1, 1)
+    db.flush()
+    assert allowed(statement("Shares")) == SHARED - {10} | {CROWDED}
+    db.rollback()
+
+
+def test_a_note_is_created_and_stays_in_its_tenant(node, names):
+    node.set_policy("user", "ada", allow("docs:*"), statement("Tenants"))
+    db, own = names["db"], dict(names)
+    with pytest.raises(PermissionError):
+        exec(block("Create and update"), own | {"tenant": "other"})
+    db.rollback()
+    own["tenant"] = "acme"
+    exec(block("Create and update") + block("Update a row"), own)
+    for note, tenant in (own["note"], "other"), (db.get(names["Note"], UUID(int=FOREIGN)), "acme"):
+        with pytest.raises(PermissionError):
+            exec(block("Update a row"), own | {"note": note, "tenant": tenant})
+        assert note.tenant != tenant
+    db.delete(own["note"])
+    db.commit()

@@ -232,6 +232,21 @@ def test_a_write_needs_the_permission_and_the_applications_own_form(demo, new_pa
         assert send(demo.port, "GET", path, cookie(page)).status == status
 
 
+def test_an_owner_moves_a_document_only_within_the_tenant(demo, new_page):
+    bob, carol = sign_in(new_page(), demo, "bob"), sign_in(new_page(), demo, "carol")
+    for team, status, for_carol in [
+        ("acme/sales", 200, 200),
+        ("globex/design", 403, 200),
+        ("acme/design", 200, 404),
+    ]:
+        bob.goto(f"{demo.url}/documents/10/edit")
+        bob.get_by_label("Team").select_option(team)
+        with bob.expect_navigation() as navigation:
+            bob.get_by_role("button", name="Save").click()
+        assert navigation.value.status == status
+        assert send(demo.port, "GET", "/documents/10", cookie(carol)).status == for_carol
+
+
 def test_a_share_reaches_a_user_or_a_group_of_the_same_tenant(demo, new_page):
     bob, carol, dave = (sign_in(new_page(), demo, name) for name in ("bob", "carol", "dave"))
 

@@ -13,8 +13,10 @@ middleware hands over.
 
 A `resource` can be a declaration in TypeScript's form, with `rows` by id in place of `load`. The
 call `rows` returns the allowed `actions` of each row, and the first action's `plan`. The call
-`natives` is a check whose context has the language's own types. With `cookies`, an application
-takes the subject from a cookie named `principal` or `bearer_token`.
+`write` checks a creation if it gets one of `rows`, and an update if it gets two. The call `natives`
+is a check whose context has the language's own types. With `cookies`, an application takes the
+subject from a cookie named `principal` or `bearer_token`. With `refusals`, it answers each refusal
+with the status 418 and the refusal's fields.
 """
 
 import contextlib

@@ -57,6 +57,7 @@ class NotesNode:
         config.write_text(SETTINGS)
         flags = ["--config", str(config), "--web-identity-key-files", f"https://{HOST}={keys}"]
         writer = servers.writer("--init", *flags).start().ready().create_account()
+        self.writer = writer
         self.port, self.url, self.iam = writer.port, f"http://{writer.aws}", writer.iam()
         self.key, _ = make_api_key(self.iam, "application")
         self.writ = library.Client(self.url, self.key, timeout=60)

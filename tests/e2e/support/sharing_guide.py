@@ -4,7 +4,7 @@ import json
 import re
 from datetime import datetime
 from typing import Any
-from uuid import UUID
+from uuid import UUID, uuid4
 
 import sqlalchemy
 from sqlalchemy import orm
@@ -33,6 +33,8 @@ def application(node: NotesNode, engine: sqlalchemy.Engine) -> dict[str, Any]:
 
     names = {**vars(sqlalchemy), **vars(orm), "__name__": __name__, "Base": Base, "engine": engine}
     names |= {"UUID": UUID, "datetime": datetime, "writ": node.writ, "async_writ": node.async_writ}
-    exec(block("The tables") + block("Declare a resource"), names)
+    names["uuid4"] = uuid4
+    titles = "The tables", "Declare a resource", "Access through a parent", "Your own refusals"
+    exec("".join(map(block, titles)), names)
     Base.metadata.create_all(engine)
     return names

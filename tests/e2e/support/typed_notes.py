@@ -48,6 +48,19 @@ class Share(Base):
     active = mapped_column(sql.Boolean)
 
 
+class Member(Base):
+    __tablename__ = "members"
+    folder_id = mapped_column(sql.ForeignKey("folders.id"), primary_key=True)
+    user = mapped_column(sql.String(40), primary_key=True)
+
+
+class Folder(Base):
+    __tablename__ = "folders"
+    id = mapped_column(sql.Integer, primary_key=True)
+    org = mapped_column(sql.String(40))
+    members: Mapped[list[Member]] = relationship()
+
+
 class Note(Base):
     __tablename__ = "notes"
     id = mapped_column(sql.Uuid, primary_key=True)
@@ -67,7 +80,10 @@ class Note(Base):
     labels = mapped_column(array(sql.Text))
     levels = mapped_column(array(sql.Enum(Level)))
     loose = mapped_column(sql.JSON)
+    amounts = mapped_column(sql.JSON)
     large = column_property(size > 1)
+    folder_id = mapped_column(sql.ForeignKey("folders.id"))
+    folder: Mapped[Folder | None] = relationship()
     shares: Mapped[list[Share]] = relationship(lazy="selectin")
 
 
@@ -94,7 +110,10 @@ VALUES: dict[str, list[Any]] = {
     "labels": LISTS,
     "levels": [[], [Level.OPEN], list(Level)],
     "loose": [*LISTS, "hr", {"hr": "hr"}, ["red", 1], [["hr"]]],
+    "amounts": [[], [0], [2, 0.1], [0.3, None], 2, ["2"], [-1, "many"], [True], [[2]]],
 }
+# The organization and the members of each folder, by its id.
+FOLDERS = {1: ("red", ["ada", "bob"]), 2: ("hr", ["bob"]), 3: (None, ["ada"]), 4: ("RED", [])}
 COLUMNS = {f"docs:{name}": getattr(Note, name) for name in [*VALUES, "large"]}
 
 ORDERS = ["Equals", "NotEquals", "LessThan", "LessThanEquals", "GreaterThan", "GreaterThanEquals"]
@@ -122,6 +141,13 @@ TESTS: list[tuple[str, list[str], list[str]]] = [
         ["2030-01-02T00:00:00Z", "2030-01-02T02:00:00+01:00"],
     ),
     ("labels loose", QUANTIFIED, ["hr", "red", "r*", *GROUPS]),
+    (
+        "amounts",
+        [f"{each}:Numeric{one}" for each in ("ForAnyValue", "ForAllValues") for one in ORDERS],
+        ["0", "0.1", "2"],
+    ),
+    ("org", STRING, ["red", "hr", *GROUPS]),
+    ("members", QUANTIFIED, ["${aws:username}", "bob"]),
     ("levels", QUANTIFIED, ["secret", "OPEN"]),
     (
         "readers editors",
@@ -133,21 +159,30 @@ TESTS: list[tuple[str, list[str], list[str]]] = [
 ROW_TESTS = {f"docs:{name}": test for names, *test in TESTS for name in names.split()}
 
 
+def folders() -> list[Folder]:
+    return [
+        Folder(id=id, org=org, members=[Member(user=user) for user in users])
+        for id, (org, users) in FOLDERS.items()
+    ]
+
+
+def shares(random: Random) -> list[Share]:
+    return [
+        Share(grantee=one, level=random.choice(list(Level)), active=random.random() < 0.8)
+        for one in random.sample(GRANTEES, random.randrange(4))
+    ]
+
+
 def rows(random: Random) -> list[Note]:
     """Each column has each of its values, and NULL."""
 
     def column(values: list[Any]) -> list[Any]:
         return random.sample(([*values, None] * len(IDS))[: len(IDS)], len(IDS))
 
-    def shares() -> list[Share]:
-        return [
-            Share(grantee=one, level=random.choice(list(Level)), active=random.random() < 0.8)
-            for one in random.sample(GRANTEES, random.randrange(4))
-        ]
-
     table = {name: column(values) for name, values in VALUES.items()}
+    table["folder_id"] = column(list(FOLDERS))
     return [
-        Note(id=id, shares=shares(), **{name: values[at] for name, values in table.items()})
+        Note(id=id, shares=shares(random), **{name: values[at] for name, values in table.items()})
         for at, id in enumerate(IDS)
     ]
 
@@ -191,6 +226,9 @@ def policy(random: Random, key: str, claim: str) -> list[dict[str, Any]]:
 
     first, third, fourth = (random.choice(["Allow", "Deny"]) for _ in range(3))
     of_claim = condition(f"{HOST}:{random.choice([claim, claim, claim, random.choice(CLAIMS)])}")
+    if random.random() < 0.15:
+        operator = random.choice(["ForAnyValue:StringEquals", "ForAllValues:StringNotEquals"])
+        of_claim = {operator: {f"{HOST}:{claim}": "${docs:org}"}}
     arns = [NOTE.format(id=one) for one in (random.choice(IDS), f"*-0*{random.randrange(10)}")]
     statements: list[dict[str, Any]] = [
         {"Effect": first, "Condition": condition(key)},

@@ -15,6 +15,7 @@ from ._errors import (
 )
 from ._replies import ChangeBatch, ChangeEvent, Decision, ErrorDetail, Plan, Statement, WaitOutcome
 from ._requests import (
+    Authentication,
     Check,
     Context,
     PlanRequest,
@@ -23,12 +24,13 @@ from ._requests import (
     Subject,
     WaitOptions,
 )
-from ._resource import Field, Relation, Resource
+from ._resource import Field, Relation, Resource, Snapshot
 from ._signing import AccessKey
 
 __all__ = [
     "AccessKey",
     "AsyncClient",
+    "Authentication",
     "ChangeBatch",
     "ChangeEvent",
     "Check",
@@ -45,6 +47,7 @@ __all__ = [
     "Resource",
     "ResourceOptions",
     "SignedRequest",
+    "Snapshot",
     "Statement",
     "Subject",
     "TokenRefusedError",

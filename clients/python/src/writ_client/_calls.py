@@ -10,16 +10,19 @@ import json
 import re
 import threading
 import time
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from dataclasses import replace
 from typing import Any, TypeVar, cast
 
 from . import _replies
 from ._errors import RefusedError, TokenRefusedError
+from ._log import LOG, warn_once
 from ._nodes import Nodes, Steps
 from ._replies import ChangeBatch, Decision, Json, Plan, WaitOutcome
 from ._requests import (
     DATE_SUFFIX,
     MADE_UP,
+    Authentication,
     Check,
     PlanRequest,
     ResourceOptions,
@@ -28,7 +31,6 @@ from ._requests import (
 )
 from ._resource import Resource
 from ._values import encoded
-from ._watch import LOG
 
 T = TypeVar("T")
 # A node's limit for the tokens of one request.
@@ -40,6 +42,8 @@ WAIT = 20
 BATCH_CHECKS_MAX = 1000
 # A node takes a body of 1 MiB. The rest is for the subject and the consistency tokens.
 BATCH_BYTES_MAX = 768 << 10
+# A node of release 0.4.0 lacks the type `json_scalars`, and refuses it with these words.
+OLD_TYPES = "enum, json or an array"
 
 
 class Calls:
@@ -49,8 +53,14 @@ class Calls:
         # Each token, with the cursor of the consumer that brought it.
         self._tokens: dict[str, str | None] = {}
 
-    def decide(self, path: str, check: Check, token: str | None) -> Steps[Decision]:
-        return self._read(path, lambda wait: encoded(check) | wait, _replies.decision, token)
+    def decide(
+        self, path: str, check: Check | Authentication, token: str | None
+    ) -> Steps[Decision]:
+        decision = yield from self._read(
+            path, lambda wait: encoded(check) | wait, _replies.decision, token
+        )
+        _warn_of_undeclared(check, decision)
+        return _with_claims(decision, check)
 
     def batch(
         self, checks: Sequence[Check], subject: Subject, token: str | None
@@ -59,14 +69,27 @@ class Calls:
         if not checks:
             return []
         first, *others = map(encoded, checks)
-        return (
-            yield from self._read(
-                "/v1/check/batch",
-                lambda wait: {**subject, "checks": [first | wait, *others]},
-                lambda reply: _replies.decisions(reply, len(checks)),
-                token,
-            )
+        decisions = yield from self._read(
+            "/v1/check/batch",
+            lambda wait: {**subject, "checks": [first | wait, *others]},
+            lambda reply: _replies.decisions(reply, len(checks)),
+            token,
         )
+        for check, decision in zip(checks, decisions, strict=True):
+            _warn_of_undeclared(check, decision)
+        return decisions
+
+    def write(self, checks: Sequence[Check], token: str | None) -> Steps[Decision]:
+        """Decides on each state of a row. Returns the first deny, or else the last allow."""
+        decisions = yield from self.batch(checks, {}, token)
+        at = next((at for at, one in enumerate(decisions) if not one), len(checks) - 1)
+        check, decision = checks[at], decisions[at]
+        if not decision and not decision.error and (unknown := check.get("unknown")):
+            warn_once(
+                f"{check['action']} was denied for a row in which {_listed(unknown)} unknown: "
+                "give each a value, flush the row, or declare the `keys` of its relation"
+            )
+        return _with_claims(decision, check)
 
     def allowed_actions(
         self,
@@ -90,14 +113,17 @@ class Calls:
     def plan(self, request: PlanRequest, token: str | None) -> Steps[Plan]:
         fields = encoded(request)
         try:
-            return (
-                yield from self._read("/v1/plan", lambda wait: fields | wait, _replies.plan, token)
+            plan = yield from self._read(
+                "/v1/plan", lambda wait: fields | wait, _replies.plan, token
             )
         except RefusedError as error:
+            types = request.get("types", {})
+            if "json_scalars" in types.values() and OLD_TYPES in error.message:
+                old = {name: "json" if it == "json_scalars" else it for name, it in types.items()}
+                return (yield from self.plan({**request, "types": old}, token))
             for key, name in request.get("columns", {}).items():
                 if not name.startswith(MADE_UP) or f"`{name}`" not in error.message:
                     continue
-                types = request.get("types", {})
                 if name.endswith(DATE_SUFFIX) and types.get(name) == "time":
                     # String operators can test a date, whose text in SQL equals a check's.
                     as_text: PlanRequest = {**request, "types": {**types, name: "text"}}
@@ -105,6 +131,8 @@ class Calls:
                 message = error.message.replace(f"`{name}`", f"of `{key}`")
                 raise RefusedError(error.status, error.code, message) from None
             raise
+        _warn_of_undeclared(request, plan)
+        return plan
 
     def wait(self, token: str, timeout: float, options: WaitOptions) -> Steps[WaitOutcome]:
         if not token:
@@ -196,6 +224,26 @@ class Calls:
                 del self._tokens[token]
             tokens = [batch.events[-1].token] if batch.events else earlier
             self._tokens.update(dict.fromkeys(tokens, batch.cursor))
+
+
+def _with_claims(decision: Decision, subject: Subject) -> Decision:
+    """A node names the principal only of a credential that it has verified."""
+    token = subject.get("bearer_token")
+    if token and decision.principal and not decision.error:
+        return replace(decision, claims=_replies.claims(token))
+    return decision
+
+
+def _warn_of_undeclared(request: Mapping[str, object], answer: Decision | Plan) -> None:
+    if keys := answer.undeclared_keys:
+        warn_once(
+            f"a policy for {request.get('action')} uses keys that the resource does not declare, "
+            f"so {_listed(keys)} unknown: correct the policy, declare each, or list it in `absent`"
+        )
+
+
+def _listed(keys: Sequence[str]) -> str:
+    return ", ".join(map(repr, keys)) + (" is" if len(keys) == 1 else " are")
 
 
 def _batches(checks: Iterable[Check]) -> Iterator[list[Check]]:

@@ -14,7 +14,7 @@ from ._calls import WAIT, Calls
 from ._errors import WritError
 from ._nodes import Attempt, Nodes, Response, Steps
 from ._replies import ChangeBatch, Decision, Json, Plan, WaitOutcome
-from ._requests import Check, PlanRequest, ResourceOptions, Subject, WaitOptions
+from ._requests import Authentication, Check, PlanRequest, ResourceOptions, Subject, WaitOptions
 from ._resource import Resource
 from ._signing import AccessKey
 from ._watch import Watch
@@ -75,6 +75,39 @@ class Client:
         """Returns the allowed actions of each row, in as few batches as the limits permit."""
         steps = self._calls.allowed_actions(resource, actions, rows, options, consistency_token)
         return self._run(steps)
+
+    def check_create(
+        self,
+        resource: Resource,
+        action: str,
+        row: Any,
+        *,
+        consistency_token: str | None = None,
+        **options: Unpack[ResourceOptions],
+    ) -> Decision:
+        """Decides on a new row, which needs no id."""
+        checks = [resource._creation(action, row, options)]
+        return self._run(self._calls.write(checks, consistency_token))
+
+    def check_update(
+        self,
+        resource: Resource,
+        action: str,
+        before: Any,
+        after: Any,
+        *,
+        consistency_token: str | None = None,
+        **options: Unpack[ResourceOptions],
+    ) -> Decision:
+        """Allows a change if it allows both rows. `before` can come from `Resource.snapshot`."""
+        checks = resource._update(action, before, after, options)
+        return self._run(self._calls.write(checks, consistency_token))
+
+    def authenticate(
+        self, *, consistency_token: str | None = None, **request: Unpack[Authentication]
+    ) -> Decision:
+        """Allows any valid subject of your account, unless a policy denies it every action."""
+        return self._run(self._calls.decide("/v1/authenticate", request, consistency_token))
 
     def authorize(
         self, *, consistency_token: str | None = None, **check: Unpack[Check]
@@ -216,6 +249,39 @@ class AsyncClient:
         """Returns the allowed actions of each row, in as few batches as the limits permit."""
         steps = self._calls.allowed_actions(resource, actions, rows, options, consistency_token)
         return await self._run(steps)
+
+    async def check_create(
+        self,
+        resource: Resource,
+        action: str,
+        row: Any,
+        *,
+        consistency_token: str | None = None,
+        **options: Unpack[ResourceOptions],
+    ) -> Decision:
+        """Decides on a new row, which needs no id."""
+        checks = [resource._creation(action, row, options)]
+        return await self._run(self._calls.write(checks, consistency_token))
+
+    async def check_update(
+        self,
+        resource: Resource,
+        action: str,
+        before: Any,
+        after: Any,
+        *,
+        consistency_token: str | None = None,
+        **options: Unpack[ResourceOptions],
+    ) -> Decision:
+        """Allows a change if it allows both rows. `before` can come from `Resource.snapshot`."""
+        checks = resource._update(action, before, after, options)
+        return await self._run(self._calls.write(checks, consistency_token))
+
+    async def authenticate(
+        self, *, consistency_token: str | None = None, **request: Unpack[Authentication]
+    ) -> Decision:
+        """Allows any valid subject of your account, unless a policy denies it every action."""
+        return await self._run(self._calls.decide("/v1/authenticate", request, consistency_token))
 
     async def authorize(
         self, *, consistency_token: str | None = None, **check: Unpack[Check]

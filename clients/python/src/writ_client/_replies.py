@@ -1,6 +1,8 @@
 """The answers of a node. A parser raises `LookupError`, `TypeError` or `ValueError` on bad JSON."""
 
-from dataclasses import dataclass
+import base64
+import json
+from dataclasses import dataclass, field
 from typing import Any, Literal, TypeVar
 
 Json = dict[str, Any]
@@ -39,6 +41,10 @@ class Decision:
     explanation: Json | None
     consistency_token: str
     staleness_ms: int
+    claims: Json = field(default_factory=dict, repr=False, hash=False)
+    """The payload of the `bearer_token`, if that is a JWT which Writ has verified."""
+    undeclared_keys: tuple[str, ...] = ()
+    """The resource keys that policies use, and that a denied strict check omitted."""
 
     def __bool__(self) -> bool:
         return self.allowed
@@ -57,6 +63,8 @@ class Plan:
     error: ErrorDetail | None
     consistency_token: str
     staleness_ms: int
+    undeclared_keys: tuple[str, ...] = ()
+    """The resource keys that policies use, and that a strict request omitted."""
 
 
 @dataclass(frozen=True)
@@ -125,7 +133,18 @@ def plan(reply: Json) -> Plan:
         error=_error(reply),
         consistency_token=_field(reply, "consistency_token", str),
         staleness_ms=reply["staleness_ms"],
+        undeclared_keys=tuple(reply.get("undeclared_keys", ())),
     )
+
+
+def claims(token: str) -> Json:
+    """Reads a JWT without verifying it. Any other token has no claims."""
+    try:
+        _, payload, _ = token.split(".")
+        found = json.loads(base64.urlsafe_b64decode(payload + "=="))
+    except ValueError:
+        return {}
+    return found if isinstance(found, dict) else {}
 
 
 def wait_outcome(reply: Json) -> WaitOutcome:
@@ -164,6 +183,7 @@ def _decision(result: Json, reply: Json) -> Decision:
         explanation=result.get("explanation"),
         consistency_token=_field(reply, "consistency_token", str),
         staleness_ms=reply["staleness_ms"],
+        undeclared_keys=tuple(result.get("undeclared_keys", ())),
     )
 
 

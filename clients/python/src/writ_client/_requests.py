@@ -12,7 +12,16 @@ Context = Mapping[str, Value | Sequence[Value] | Set[Value]]
 Dialect = Literal["postgres", "sqlite", "mysql"]
 ItemType = Literal["text", "enum", "integer", "number", "boolean", "uuid", "time"]
 ColumnType = Literal[
-    ItemType, "json", "text[]", "enum[]", "integer[]", "number[]", "boolean[]", "uuid[]", "time[]"
+    ItemType,
+    "json",
+    "json_scalars",
+    "text[]",
+    "enum[]",
+    "integer[]",
+    "number[]",
+    "boolean[]",
+    "uuid[]",
+    "time[]",
 ]
 # `writ_client.sqlalchemy` makes up column names with this prefix. A date's name has the suffix.
 MADE_UP, DATE_SUFFIX = "writ_column_", "_date"
@@ -33,6 +42,13 @@ class Subject(TypedDict, total=False):
     principal: str
     request: SignedRequest
     bearer_token: str
+
+
+class Authentication(Subject, total=False):
+    """Asks whether the subject is valid. `service` is the prefix of the application's actions."""
+
+    service: Required[str]
+    context: Context
 
 
 class ResourceOptions(Subject, total=False):

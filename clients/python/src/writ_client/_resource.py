@@ -2,6 +2,7 @@
 
 import re
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import KW_ONLY, dataclass
 from typing import Any, Unpack, cast, get_args
 
@@ -13,20 +14,24 @@ from ._requests import (
     RelationFields,
     ResourceOptions,
 )
-from ._values import Scalar, UnreadableError, text, typed
+from ._values import LISTS, Scalar, UnreadableError, scalar, text, typed
 
 TEMPLATE_PART = re.compile(r"\{\{|\}\}|\{([\w-]+)\}", re.ASCII)
 VARIABLE_TYPES = ("text", "enum", "integer", "boolean", "uuid")
 # A node takes 5,000 values in a check. The rest is for the caller's own context.
 ROW_VALUES_MAX = 4800
 VALUE_BYTES_MAX = 2048
+# It stands for the id of a row that has none yet.
+NEW_ID = "*"
+Source = str | Callable[[Any], object]
+Values = dict[str, Scalar | list[Scalar]]
 
 
 @dataclass(frozen=True)
 class Field:
     """A variable or an attribute of a resource."""
 
-    source: str | Callable[[Any], object]
+    source: Source
     """The row's attribute or item, or a function of the row."""
     type: ColumnType = "text"
     column: str | None = None
@@ -37,7 +42,7 @@ class Field:
 class Relation:
     """A list in another table. `source` gives a row's values that pass `where`."""
 
-    source: str | Callable[[Any], object]
+    source: Source
     type: ItemType = "text"
     _: KW_ONLY
     table: str
@@ -45,6 +50,21 @@ class Relation:
     key: str
     references: str
     where: Mapping[str, str] | None = None
+    keys: tuple[Source, Source] | None = None
+    """For a parent: the row's foreign key, and the key of the loaded parent, such as `project.id`.
+
+    The values are unknown if the two differ. With them, `source` can also give a single value.
+    """
+
+
+@dataclass(frozen=True)
+class Snapshot:
+    """The facts of a row at one moment."""
+
+    resource: "Resource"
+    arn: str
+    values: Mapping[str, Scalar | list[Scalar]]
+    """The variables and the keys that are not unknown."""
 
 
 class Resource:
@@ -71,53 +91,21 @@ class Resource:
         self._fields, self._absent = dict(fields), key_list(absent)
         if problem := self._problem():
             raise ValueError(f"resource {arn}: {problem}")
-        self._lists = [key for key, one in fields.items() if _type(one).endswith(("[]", "json"))]
+        self._lists = [key for key, one in fields.items() if re.search(r"\[|json", _type(one))]
         self._items_max = ROW_VALUES_MAX - (len(fields) - len(self.variables) - len(self._lists))
 
     def arn(self, row: Any) -> str:
         """Returns the row's ARN. Raises `ValueError` if it cannot read a variable."""
-
-        def fill(part: re.Match[str]) -> str:
-            if part[1] is None:
-                return part[0][0]
-            try:
-                value = _read(self.variables[part[1]], row)
-            except UnreadableError:
-                raise ValueError(f"the row's `{part[1]}` is missing or of another type") from None
-            if _is_long(value):
-                limit = f"its limit of {VALUE_BYTES_MAX} bytes"
-                raise ValueError(f"the row's `{part[1]}` is over {limit}")
-            return "" if value == [] else text(value)
-
-        return TEMPLATE_PART.sub(fill, self.template)
+        return self._arn(_values(self.variables, row))
 
     def check(self, action: str, row: Any, **options: Unpack[ResourceOptions]) -> Check:
         """Returns the arguments of `Client.check` for a row."""
-        self._refuse_overrides(options)
-        known: dict[str, Scalar | list[Scalar]] = {}
-        unknown = key_list(options.get("unknown", ()))
-        for key, field in self._fields.items():
-            if key not in self.variables:
-                try:
-                    known[key] = _read(field, row)
-                except UnreadableError:
-                    unknown.append(key)
-        counts = {key: len(_items(known.get(key, []))) for key in self._lists}
-        while counts and sum(counts.values()) > self._items_max:
-            del counts[max(counts, key=counts.__getitem__)]
-        for key, value in list(known.items()):
-            if (key in self._lists and key not in counts) or _is_long(value):
-                unknown.append(key)
-                del known[key]
-        return {
-            **cast(Check, options),
-            "action": action,
-            "resource": self.arn(row),
-            "context": {**options.get("context", {}), **known},
-            "strict": True,
-            "absent": self._absent + key_list(options.get("absent", ())),
-            "unknown": unknown,
-        }
+        return self._check(action, _values(self._fields, row), options)
+
+    def snapshot(self, row: Any) -> Snapshot:
+        """Keeps a row's facts for `Client.check_update`. Take it before you change the row."""
+        values = _values(self._fields, row)
+        return Snapshot(self, self._arn(values), values)
 
     def plan(self, action: str, **options: Unpack[ResourceOptions]) -> PlanRequest:
         """Returns the arguments of `Client.plan`, except `dialect`."""
@@ -150,6 +138,88 @@ class Resource:
             "relations": relations,
             "strict": True,
             "absent": self._absent + key_list(options.get("absent", ())),
+        }
+
+    def _creation(self, action: str, row: Any, options: ResourceOptions) -> Check:
+        values = self._written_values(row)
+        if (name := self._id_variable()) and _is_missing(self._fields[name], row):
+            values[name] = NEW_ID
+        return self._check(action, values, options)
+
+    def _update(
+        self, action: str, before: Any, after: Any, options: ResourceOptions
+    ) -> list[Check]:
+        if before is after:
+            raise ValueError("`before` is the changed row: take a `snapshot` before the change")
+        if not isinstance(before, Snapshot):
+            before = self.snapshot(before)
+        if before.resource is not self:
+            raise ValueError("the snapshot is of another resource")
+        values = self._written_values(after)
+        for key in self._unverified(before.values, values):
+            values.pop(key, None)
+        return [self._check(action, one, options) for one in (before.values, values)]
+
+    def _written_values(self, row: Any) -> Values:
+        return _values(self._fields, row)
+
+    def _id_variable(self) -> str | None:
+        """Only the last variable can be missing: another could name a tenant."""
+        return next((one for one in reversed(TEMPLATE_PART.findall(self.template)) if one), None)
+
+    def _unverified(self, before: Mapping[str, object], after: Values) -> list[str]:
+        """Returns the keys from other tables that may still be those of an earlier parent."""
+        columns = {
+            key: str(one.column or one.source)
+            for key, one in self._fields.items()
+            if isinstance(one, Field)
+        }
+        tables = {"", *(columns[name].rpartition(".")[0] for name in self.variables)}
+        kept = {columns[key] for key in columns if key in after and after[key] == before.get(key)}
+
+        def is_verified(key: str, field: Field | Relation) -> bool:
+            if isinstance(field, Field):
+                return len(tables) == 1 or columns[key].rpartition(".")[0] in tables
+            return bool(field.keys or kept & {field.references, field.references.split(".")[-1]})
+
+        return [key for key, field in self._fields.items() if not is_verified(key, field)]
+
+    def _arn(self, values: Mapping[str, Scalar | list[Scalar]]) -> str:
+        def fill(part: re.Match[str]) -> str:
+            if part[1] is None:
+                return part[0][0]
+            if (value := values.get(part[1])) is None:
+                raise ValueError(f"the row's `{part[1]}` is missing or of another type")
+            if _is_long(value):
+                limit = f"its limit of {VALUE_BYTES_MAX} bytes"
+                raise ValueError(f"the row's `{part[1]}` is over {limit}")
+            return "" if value == [] else text(value)
+
+        return TEMPLATE_PART.sub(fill, self.template)
+
+    def _check(
+        self, action: str, values: Mapping[str, Scalar | list[Scalar]], options: ResourceOptions
+    ) -> Check:
+        self._refuse_overrides(options)
+        counts = {key: len(_items(values.get(key, []))) for key in self._lists}
+        while counts and sum(counts.values()) > self._items_max:
+            del counts[max(counts, key=counts.__getitem__)]
+        known: Values = {}
+        unknown = key_list(options.get("unknown", ()))
+        for key in (key for key in self._fields if key not in self.variables):
+            is_dropped = key in self._lists and key not in counts
+            if key not in values or is_dropped or _is_long(values[key]):
+                unknown.append(key)
+            else:
+                known[key] = values[key]
+        return {
+            **cast(Check, options),
+            "action": action,
+            "resource": self._arn(values),
+            "context": {**options.get("context", {}), **known},
+            "strict": True,
+            "absent": self._absent + key_list(options.get("absent", ())),
+            "unknown": unknown,
         }
 
     def _refuse_overrides(self, options: ResourceOptions) -> None:
@@ -192,9 +262,44 @@ def member(row: Any, name: str) -> Any:
         raise UnreadableError from None
 
 
+def _values(fields: Mapping[str, Field | Relation], row: Any) -> Values:
+    """Omits each field that is unreadable."""
+    values: Values = {}
+    for key, field in fields.items():
+        with suppress(UnreadableError):
+            values[key] = _read(field, row)
+    return values
+
+
+def _is_missing(field: Field | Relation, row: Any) -> bool:
+    """A value of another type is not missing, because the database could convert it."""
+    try:
+        return _source(field, row) is None
+    except UnreadableError:
+        return True
+
+
+def _source(field: Field | Relation, row: Any) -> object:
+    return member(row, field.source) if isinstance(field.source, str) else field.source(row)
+
+
 def _read(field: Field | Relation, row: Any) -> Scalar | list[Scalar]:
-    source = field.source
-    return typed(_type(field), member(row, source) if isinstance(source, str) else source(row))
+    if isinstance(field, Field) or not field.keys:
+        return typed(_type(field), _source(field, row))
+    own, loaded = (_follow(source, row) for source in field.keys)
+    if (own is None) != (loaded is None) or text(scalar(own)) != text(scalar(loaded)):
+        raise UnreadableError
+    value = None if own is None else _follow(field.source, row)
+    return typed(_type(field), value if isinstance(value, LISTS) else [value])
+
+
+def _follow(source: Source, row: Any) -> object:
+    """Reads a path such as `project.id`, which is `None` without the parent."""
+    if not isinstance(source, str):
+        return source(row)
+    for name in source.split("."):
+        row = None if row is None else member(row, name)
+    return row
 
 
 def _is_long(value: Scalar | list[Scalar]) -> bool:

@@ -6,7 +6,8 @@ Nothing is normalized. A request that the application might read as another one 
 import inspect
 import re
 from collections.abc import Iterable, Sequence
-from typing import Self
+from dataclasses import dataclass
+from typing import Literal, Self
 from urllib.parse import unquote
 from uuid import UUID
 
@@ -28,14 +29,46 @@ INTEGER = re.compile(r"0|-?[1-9][0-9]{0,18}")
 LOWER_CASE_UUID = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}")
 AMBIGUOUS_ESCAPED = re.compile(r";|%(?![0-9a-f]{2})|%(2[d-f]|3[0-9]|[46][1-9a-f]|[57][0-9a]|5f)")
 AMBIGUOUS_DECODED = re.compile(r"[\\\x00-\x1f\x7f-\x9f]|//|/\s*\.\.?\s*(/|;|$)|%(2[5ef]|5c)")
+Reason = Literal[
+    "invalid",
+    "unauthenticated",
+    "denied",
+    "hidden",
+    "missing",
+    "no_rule",
+    "too_large",
+    "unavailable",
+]
+REASONS: dict[int, Reason] = {
+    400: "invalid",
+    401: "unauthenticated",
+    403: "denied",
+    413: "too_large",
+    503: "unavailable",
+}
+
+
+@dataclass(frozen=True)
+class Refusal:
+    """A request that does not reach the application, with the default answer's status and text."""
+
+    status: int
+    message: str
+    reason: Reason
+    """`hidden` is a deny for a loaded row, and `missing` means that `load` found none."""
+    action: str | None = None
+    """The rule's action, if Writ has denied it."""
 
 
 class RejectionError(Exception):
     """The middleware answers a request itself."""
 
-    def __init__(self, status: int, message: str) -> None:
+    def __init__(
+        self, status: int, message: str, reason: Reason | None = None, action: str | None = None
+    ) -> None:
         super().__init__(message)
         self.status = status
+        self.refusal = Refusal(status, message, reason or REASONS[status], action)
 
 
 class Route:
@@ -64,6 +97,7 @@ class Route:
         default = [] if self.declaration or "{" in self.resource else ["*"]
         self.absent = default if absent is None else key_list(absent)
         self.is_public = False
+        self.service: str | None = None
         self._names = [name for _, name, _ in VARIABLE.findall(path)]
         self._types = {name: kind for _, name, kind in VARIABLE.findall(path) if kind}
         if self.declaration:
@@ -78,6 +112,13 @@ class Route:
         """Returns a rule for requests that need no credential."""
         route = cls(methods, path, "public:Access", "*")
         route.is_public = True
+        return route
+
+    @classmethod
+    def authenticated(cls, methods: str | Sequence[str], path: str, service: str) -> Self:
+        """Returns a rule that needs only a valid caller. `service` is your actions' prefix."""
+        route = cls(methods, path, f"{service}:Authenticate", "*")
+        route.service = service
         return route
 
     def arguments(self, values: dict[str, str]) -> dict[str, str | int | UUID]:
@@ -149,7 +190,7 @@ def find(routes: Iterable[Route], method: str, target: str) -> tuple[Route, dict
             missed.append(route)
     if missed:
         raise RejectionError(400, "the path misses its rule by letter case or a final slash")
-    raise RejectionError(403, "no rule matches the request")
+    raise RejectionError(403, "no rule matches the request", "no_rule")
 
 
 def check_headers(headers: dict[str, list[str]], target: str) -> None:

@@ -1,7 +1,8 @@
 """Finds a SQLAlchemy column's type for plans, and SQL that has the value of its attribute."""
 
+from collections.abc import Mapping
 from contextlib import suppress
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from datetime import date, datetime
 from decimal import Decimal
 from typing import Any, cast
@@ -10,6 +11,7 @@ from uuid import UUID
 import sqlalchemy as sql
 from sqlalchemy.dialects import mysql, postgresql
 from sqlalchemy.ext.compiler import compiles
+from sqlalchemy.sql import operators
 from sqlalchemy.sql.compiler import SQLCompiler
 from sqlalchemy.sql.functions import FunctionElement
 from sqlalchemy.types import NullType, TypeEngine, UserDefinedType
@@ -24,7 +26,7 @@ PLAIN_TYPES: list[tuple[tuple[type, ...], ColumnType]] = [
     ((sql.Integer, mysql.YEAR, postgresql.OID), "integer"),
     ((sql.Uuid,), "uuid"),
     ((sql.DateTime, sql.Date), "time"),
-    ((sql.JSON,), "json"),
+    ((sql.JSON,), "json_scalars"),
     ((sql.String, postgresql.MACADDR), "text"),
 ]
 SAMPLE_UUID = UUID("0a1b2c3d-0000-4000-8000-00000000000f")
@@ -41,7 +43,7 @@ SAMPLES: dict[str, list[Any]] = {
 EMPTY_SAMPLES: dict[str, list[Any]] = {
     "text": ["[]", "{}", "null", ","],
     "time": [datetime.min, datetime(1970, 1, 1), datetime.max],
-    "json": [[]],
+    "json_scalars": [[]],
 }
 ZONE_ATTRIBUTES = {"tzinfo", "utcoffset", "replace", "astimezone"}
 
@@ -73,6 +75,8 @@ class Reading:
     """The expression's text equals a check's, so string operators can test it too."""
     is_decimal: bool = False
     """The attribute is a `Decimal`, whatever the type."""
+    renamed: Mapping[str, str] = field(default_factory=dict)
+    """For an enum: the value of each stored name that is no member's value."""
 
 
 class ModelTypes:
@@ -145,7 +149,7 @@ class ModelTypes:
     def _array(self, column: Expression, kind: sql.ARRAY[Any]) -> Reading | None:
         element: Expression = sql.literal_column("writ_element")
         item = self.read(element, kind.item_type)
-        if item is None or item.type == "json" or (kind.dimensions or 1) > 1:
+        if item is None or item.type == "json_scalars" or (kind.dimensions or 1) > 1:
             return None
         if item.expression is not element:
             column = joined(
@@ -164,7 +168,8 @@ class ModelTypes:
         if all(label == value for label, value in values.items()):
             return Reading("enum", column)
         label = sql.cast(column, sql.Text)
-        return Reading("enum", sql.case(values, value=label, else_=label))
+        renamed = {name: value for name, value in values.items() if name not in values.values()}
+        return Reading("enum", sql.case(values, value=label, else_=label), renamed=renamed)
 
     def _float(self, column: Expression, kind: sql.Float[Any]) -> Reading:
         """A driver reads a single-precision 0.1 from its text, but SQL widens it to 0.100000001."""
@@ -195,6 +200,8 @@ class ColumnsTypes(ModelTypes):
             isinstance(kind, UserDefinedType) and not kind.result_processor(self.dialect, None)
         ):
             return Reading("text", column)
+        if isinstance(kind, sql.JSON) and self.dialect.name == "sqlite":
+            column = _sqlite_member(column)
         reading = super().read(column, kind)
         # A node of an earlier release knows `text`, but not `enum`.
         return replace(reading, type="text") if reading and reading.type == "enum" else reading
@@ -218,7 +225,7 @@ class ColumnsTypes(ModelTypes):
                 return value is None or (isinstance(value, LISTS) and not value)
             return sample is None
 
-        name = "" if inner is None else "json" if inner.type.endswith("[]") else inner.type
+        name = "" if inner is None else "json_scalars" if inner.type.endswith("[]") else inner.type
         samples = SAMPLES.get(name, []) + EMPTY_SAMPLES.get(name, []) or [b""]
         if (
             not is_absent(None)
@@ -246,6 +253,14 @@ class ColumnsTypes(ModelTypes):
 
     def _padded(self, column: Expression, length: int) -> Reading:
         return Reading("text", sql.func.rpad(column, length))
+
+
+def _sqlite_member(column: Expression) -> Expression:
+    """SQLAlchemy's own SQL for `details["state"]` would turn `true` into 1."""
+    getters = (operators.json_getitem_op, operators.json_path_getitem_op)
+    if isinstance(column, sql.BinaryExpression) and column.operator in getters:
+        return joined("(", _sqlite_member(column.left), " -> ", column.right, ")")
+    return column
 
 
 def _overrides(kind: sql.TypeDecorator[Any], *methods: str) -> bool:

@@ -70,6 +70,11 @@ def typed(kind: str, value: Any) -> Scalar | list[Scalar]:
     """Returns the value of a field that has the type `kind`."""
     if value is None:
         return []
+    if kind == "json_scalars":
+        items = [one for one in (value if isinstance(value, LISTS) else [value]) if one is not None]
+        if not all(isinstance(one, Scalar) for one in items):
+            raise UnreadableError
+        return [scalar(one) for one in items]
     if kind != "json" and not kind.endswith("[]"):
         return _item(kind, value)
     if not isinstance(value, LISTS):

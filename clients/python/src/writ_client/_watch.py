@@ -1,13 +1,11 @@
 """The state of a watch, without I/O. The sync and async clients share it."""
 
-import logging
-
 from ._errors import RefusedError, UnavailableError, WritError
+from ._log import LOG
 from ._replies import ChangeBatch
 
 PAUSE_MIN = 0.25
 PAUSE_MAX = 5.0
-LOG = logging.getLogger("writ_client")
 
 
 class Watch:

@@ -3,7 +3,6 @@
 import functools
 import hashlib
 import inspect
-import logging
 import re
 from collections.abc import Awaitable, Callable, Iterable, MutableMapping
 from dataclasses import dataclass, field
@@ -14,17 +13,18 @@ import anyio.to_thread
 
 from ._client import AsyncClient
 from ._errors import RefusedError, TokenRefusedError, WritError
+from ._log import LOG
+from ._replies import Decision, Json
 from ._requests import Check, Context, Subject
-from ._routes import RejectionError, Route, check_headers, find
+from ._routes import Reason, Refusal, RejectionError, Route, check_headers, find
 
-__all__ = ["Access", "Route", "WritMiddleware"]
+__all__ = ["Access", "Refusal", "Route", "WritMiddleware"]
 
 Message = MutableMapping[str, Any]
 Receive = Callable[[], Awaitable[Message]]
 Send = Callable[[Message], Awaitable[None]]
 App = Callable[[Message, Receive, Send], Awaitable[None]]
 
-LOG = logging.getLogger("writ_client")
 ANONYMOUS = "anonymous"
 
 
@@ -40,6 +40,8 @@ class Access:
     """The condition keys of the client's connection."""
     row: Any = field(default=None, repr=False)
     """The row that was checked, if the route has a `Resource`."""
+    claims: Json = field(default_factory=dict, repr=False)
+    """The payload of the client's JWT, which Writ has verified."""
 
 
 class WritMiddleware:
@@ -54,6 +56,8 @@ class WritMiddleware:
         subject: Finds the subject in the ASGI scope, as for a cookie. With `None`, the request's
             own credential counts. It can be async, and otherwise runs in a thread.
         visitors: Checks a request without a credential as the principal `anonymous`.
+        refuse: Takes a `Refusal` and the scope of an HTTP request. It returns an ASGI application
+            that answers, such as a Starlette `Response`, or `None` for the default answer.
     """
 
     def __init__(
@@ -66,6 +70,7 @@ class WritMiddleware:
         body_bytes_max: int = 1 << 20,
         subject: Callable[[Message], Subject | Awaitable[Subject | None] | None] | None = None,
         visitors: bool = False,
+        refuse: Callable[[Refusal, Message], App | Awaitable[App | None] | None] | None = None,
     ) -> None:
         if not re.fullmatch(r"https?://[^/?#@\s]+/?", origin):
             raise ValueError("the origin must be an http or https URL without a path")
@@ -73,14 +78,16 @@ class WritMiddleware:
         self._origin = origin.rstrip("/")
         self._routes = tuple(routes)
         self._body_bytes_max = body_bytes_max
-        self._subject, self._visitors = subject, visitors
+        self._subject, self._visitors, self._refuse = subject, visitors, refuse
 
     async def __call__(self, scope: Message, receive: Receive, send: Send) -> None:
         if scope["type"] != "lifespan":
             try:
                 scope, receive = await self._admit(scope, receive)
             except RejectionError as rejection:
-                await _reject(scope, send, rejection)
+                refuse = self._refuse if scope["type"] == "http" else None
+                answer = await _call(refuse, rejection.refusal, scope) if refuse else None
+                await (answer(scope, receive, send) if answer else _reject(scope, send, rejection))
                 return
         await self._app(scope, receive, send)
 
@@ -101,18 +108,27 @@ class WritMiddleware:
         if scope.get("client"):
             context["aws:SourceIp"] = re.sub(r"^::ffff:(?=\d+\.)", "", scope["client"][0])
 
-        checks: list[Check] = [{**check, "context": context} for check in route.checks(values)]
+        caller: Any = {**subject, "context": context}
         row, resource = None, route.declaration
-        if resource and resource.load:
+        if route.service:
+            authenticate = self._client.authenticate(service=route.service, **caller)
+            decision = await _required(authenticate, subject)
+        elif resource and resource.load:
             row = await _call(resource.load, **arguments)
             if row is None:
                 # A bad credential gets its 401 here too, so no status reveals which rows exist.
-                await self._require(subject, checks[0])
-                raise _denial(subject)
-            checks = [resource.check(route.action, row, context=context, absent=route.absent)]
-        for check in checks:
-            principal = await self._require(subject, check)
-        return {**scope, "writ": Access(principal, subject, context, row)}, receive
+                check = {"action": route.action, "resource": route.checks(values)[0]["resource"]}
+                await self._require(caller | check, subject, "missing")
+                raise _denial(subject, "missing", route.action)
+            strict = resource.check(route.action, row, **caller, absent=route.absent)
+            decision = await self._require(strict, subject, "hidden")
+        else:
+            for one in route.checks(values):
+                decision = await self._require(caller | one, subject, "denied")
+        named = subject.get("principal", "")
+        principal = named if named == ANONYMOUS else decision.principal or named
+        access = Access(principal, subject, context, row, decision.claims)
+        return {**scope, "writ": access}, receive
 
     async def _credential(self, scope: Message, receive: Receive) -> tuple[Subject, Receive]:
         method, target, headers = scope.get("method", "GET"), _target(scope), _headers(scope)
@@ -145,31 +161,40 @@ class WritMiddleware:
                 return bytes(body)
         raise RejectionError(400, "the body is incomplete")
 
-    async def _require(self, subject: Subject, check: Check) -> str:
-        """Returns the principal, if Writ allows the check."""
+    async def _require(self, check: Check, subject: Subject, reason: Reason) -> Decision:
         ask = self._client.check if "principal" in subject else self._client.authorize
-        check = {**subject, **check, "verdict_only": True}
-        try:
-            decision = await ask(**check)
-        except WritError as error:
-            LOG.error("%s", error)
-            if _is_invalid_input(error):
-                raise RejectionError(400, "the request cannot be authorized") from None
-            raise RejectionError(503, "authorization is unavailable") from None
-        if cause := decision.error:
-            LOG.warning("Writ refused the subject with %s: %r", cause.code, cause.message)
-            if cause.code != "NoSuchEntity" or "request" in subject:
-                raise RejectionError(401, "the credential is not valid")
-        if decision.error or not decision:
-            raise _denial(subject)
-        named = subject.get("principal", "")
-        return named if named == ANONYMOUS else decision.principal or named
+        check = {**check, "verdict_only": True}
+        return await _required(ask(**check), subject, reason, check["action"])
 
 
-def _denial(subject: Subject) -> RejectionError:
+async def _required(
+    call: Awaitable[Decision],
+    subject: Subject,
+    reason: Reason = "denied",
+    action: str | None = None,
+) -> Decision:
+    """Returns the call's decision, if that allows."""
+    try:
+        decision = await call
+    except WritError as error:
+        LOG.error("%s", error)
+        if _is_invalid_input(error):
+            raise RejectionError(400, "the request cannot be authorized") from None
+        raise RejectionError(503, "authorization is unavailable") from None
+    if cause := decision.error:
+        LOG.warning("Writ refused the subject with %s: %r", cause.code, cause.message)
+        if cause.code != "NoSuchEntity" or "request" in subject:
+            raise RejectionError(401, "the credential is not valid")
+        raise _denial(subject, "denied", action)
+    if not decision:
+        raise _denial(subject, reason, action)
+    return decision
+
+
+def _denial(subject: Subject, reason: Reason, action: str | None) -> RejectionError:
     if subject.get("principal") == ANONYMOUS:
         return RejectionError(401, "the request has no credential")
-    return RejectionError(403, "access denied")
+    return RejectionError(403, "access denied", reason, action)
 
 
 async def _call(function: Callable[..., Any], /, *arguments: Any, **named: Any) -> Any:

@@ -5,8 +5,11 @@ One cluster serves all tests of a process. It starts when a test first needs it.
 
 from __future__ import annotations
 
+import contextlib
+import importlib
 import json
 import os
+import re
 import shlex
 import shutil
 import subprocess
@@ -25,7 +28,16 @@ __all__ = ["DevCluster"]
 
 # The command of `writ dev run`. It ends with its input, so the cluster cannot outlive pytest.
 _TENANT = "import json, os, sys; print(json.dumps(dict(os.environ)), flush=True); sys.stdin.read()"
-_VARIABLES = ("AWS_", "WRIT_DEV_", "WRIT_CONTEXT_FILE", "NO_PROXY", "no_proxy")
+_VARIABLES = ("AWS_", "WRIT_DEV_", "WRIT_CONTEXT_FILE", "NO_PROXY", "no_proxy", "BOTO_CONFIG")
+# The endpoint of a service that Writ lacks stays as it is.
+_OTHER_ENDPOINT = re.compile(
+    r"AWS_ENDPOINT_URL_(?!(IAM|STS|ORGANIZATIONS|CLOUDTRAIL|ACCESSANALYZER)$).+"
+)
+# botocore's settings for the files that it reads if the environment names none.
+_DEFAULT_FILES = {
+    "config_file": "AWS_CONFIG_FILE",
+    "credentials_file": "AWS_SHARED_CREDENTIALS_FILE",
+}
 
 
 class DevCluster:
@@ -156,12 +168,42 @@ def writ_dev(
 ) -> Iterator[DevCluster]:
     """A new account in a cluster with lag. The `AWS_` variables lead to it during the test."""
     cluster = request.node.stash[_CLUSTER] = DevCluster(*_writ_dev_cluster)
-    for name in [name for name in os.environ if name.startswith("AWS_")]:
-        monkeypatch.delenv(name)
+    # An earlier release of `writ` lacks the command.
+    with contextlib.suppress(WritError):
+        cluster._output("mark", request.node.nodeid)
+    undo = monkeypatch.undo
+
+    def undo_but_stay() -> None:
+        undo()
+        _lead_to(cluster, monkeypatch)
+
+    _lead_to(cluster, monkeypatch)
+    # The test and its fixtures share `monkeypatch`, whose `undo` would bring real keys back.
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(monkeypatch, "undo", undo_but_stay)
+        yield cluster
+    cluster._restore()
+
+
+def _lead_to(cluster: DevCluster, monkeypatch: pytest.MonkeyPatch) -> None:
+    for name in list(os.environ):
+        if name.startswith("AWS_") and not _OTHER_ENDPOINT.fullmatch(name):
+            monkeypatch.delenv(name)
     for name, value in cluster.environment.items():
-        monkeypatch.setenv(name, value)
+        if not _OTHER_ENDPOINT.fullmatch(name):
+            monkeypatch.setenv(name, value)
     # boto3's default session would keep the credentials of an earlier test.
     if "boto3" in sys.modules:
         monkeypatch.setattr("boto3.DEFAULT_SESSION", None)
-    yield cluster
-    cluster._restore()
+    # If a test clears the environment, botocore must not fall back to the developer's files.
+    with contextlib.suppress(ImportError):
+        settings = importlib.import_module(
+            "botocore.configprovider"
+        ).BOTOCORE_DEFAUT_SESSION_VARIABLES
+        for setting, name in _DEFAULT_FILES.items():
+            own, variable, _, convert = settings[setting]
+            monkeypatch.setitem(
+                settings, setting, (own, variable, cluster.environment[name], convert)
+            )
+        files = importlib.import_module("botocore.credentials").BotoProvider
+        monkeypatch.setattr(files, "DEFAULT_CONFIG_FILENAMES", [])

@@ -6,14 +6,16 @@ in their places, so that aliases, schemas and expressions work.
 
 import re
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import nullcontext
 from dataclasses import dataclass, field
 from functools import partial
 from typing import Any, TypedDict, Unpack, cast
 
-from sqlalchemy import ColumnElement, SQLColumnExpression, inspect, select
+from sqlalchemy import ColumnElement, Select, SQLColumnExpression, inspect, select
 from sqlalchemy.engine import Dialect as EngineDialect
-from sqlalchemy.orm import InstanceState, QueryableAttribute, RelationshipProperty
+from sqlalchemy.orm import QueryableAttribute, RelationshipProperty
 
+from ._orm_rows import Link, Row, has_changes
 from ._replies import Plan
 from ._requests import (
     DATE_SUFFIX,
@@ -23,7 +25,8 @@ from ._requests import (
     PlanRequest,
     ResourceOptions,
 )
-from ._resource import Field, Relation, Resource, member
+from ._resource import Field, Relation, Resource, Snapshot, Values
+from ._spellings import stored_name
 from ._sql_names import DIALECTS as DIALECTS
 from ._sql_names import OWN_TABLE, Names
 from ._sql_types import ColumnsTypes, Expression, ModelTypes, Reading
@@ -42,11 +45,26 @@ class Typed:
 
 @dataclass(frozen=True, eq=False)
 class Related:
-    """The values of `column` in a relationship's rows, if their columns equal those of `where`."""
+    """The values of `column` in a relationship's rows, if their columns equal those of `where`.
+
+    `column` can be a further `Related`, as for the members of a row's project.
+    """
 
     relationship: QueryableAttribute[Any]
-    column: SQLColumnExpression[Any] | Typed
+    column: "SQLColumnExpression[Any] | Typed | Related"
     where: Mapping[Any, object] = field(default_factory=dict)
+
+
+@dataclass(frozen=True)
+class _Table:
+    """The values of a `Related`, in SQL and from a loaded row."""
+
+    link: Link
+    query: Select[Any]
+    """It has `writ_parent`, `writ_value`, and the columns of `where`."""
+    where: dict[str, str]
+    type: ColumnType
+    values: Callable[[Row], list[Any]]
 
 
 class ModelResource(Resource):
@@ -82,6 +100,13 @@ class ModelResource(Resource):
                 name = self._names.add(reading.expression)
                 declared[key] = Field(source, reading.type, name)
         super().__init__(arn, declared, absent=absent, load=load)
+        self._ids = {name for name in self.variables if _is_primary_key(fields[name])}
+
+    def snapshot(self, row: Any) -> Snapshot:
+        """Keeps a row's facts for `Client.check_update`. Take it before you change the row."""
+        if (state := Row(row).state) and has_changes(state):
+            raise ValueError("the row has changes: take the snapshot before them")
+        return super().snapshot(row)
 
     def plan(self, action: str, **options: Unpack[ResourceOptions]) -> PlanRequest:
         """Returns the arguments of `Client.plan`."""
@@ -90,6 +115,19 @@ class ModelResource(Resource):
     def filter(self, plan: Plan) -> ColumnElement[bool]:
         """Returns the condition for `where`. The plan's request must have come from `plan`."""
         return self._names.filter(plan)
+
+    def _written_values(self, row: Any) -> Values:
+        state = Row(row).state
+        # A check must not write the row.
+        with state.session.no_autoflush if state and state.session else nullcontext():
+            return super()._written_values(Row(row, is_written=True))
+
+    def _id_variable(self) -> str | None:
+        return name if (name := super()._id_variable()) in self._ids else None
+
+    def _unverified(self, before: Mapping[str, object], after: Values) -> list[str]:
+        """Each `Link` compares its own keys."""
+        return []
 
     def _attribute(
         self, key: str, column: SQLColumnExpression[Any] | Typed
@@ -103,57 +141,83 @@ class ModelResource(Resource):
         return reading, partial(_value, name, reading)
 
     def _relation(self, key: str, related: Related) -> Relation:
-        link = related.relationship.property
-        if not isinstance(link, RelationshipProperty) or not _is_plain(link):
-            raise ValueError(f"`{key}` needs a relationship that loads all rows of one foreign key")
-        local, remote = _joined_columns(link)
-        reading, value = self._attribute(key, related.column)
-        table = select(remote.label("writ_parent"), reading.expression.label("writ_value"))
-        if link.secondaryjoin is not None:
-            table = table.where(link.secondaryjoin)
-        tests, where = [], {}
-        for index, (column, wanted) in enumerate(related.where.items()):
-            own, source = self._attribute(key, column)
-            try:
-                expected = typed(own.type, wanted)
-            except UnreadableError:
-                raise ValueError(f"`where` of `{key}` has a value of another type") from None
-            tests.append((own.type, source, expected))
-            if own.type in ("text", "enum") and wanted is not None:
-                # Writ's SQL compares text exactly under every collation.
-                table = table.add_columns(own.expression.label(f"writ_test_{index}"))
-                where[f"writ_test_{index}"] = text(expected)
-            elif own.type in ("integer", "boolean", "uuid", "text", "enum") or (
-                own.type == "time" and wanted is None
-            ):
-                table = table.where(own.expression == wanted)
-            else:
-                raise ValueError(f"`where` of `{key}` cannot compare the type {own.type}")
-        if not set(table.get_final_froms()) <= {link.target, link.secondary}:
-            raise ValueError(f"`{key}` has a column of another table than its relationship's")
-
-        def values(row: Any) -> list[Any]:
-            rows = member(row, link.key)
-            if not link.uselist:
-                rows = [] if rows is None else [rows]
-            return [
-                value(one)
-                for one in (rows.values() if isinstance(rows, Mapping) else rows)
-                if all(typed(kind, read(one)) == wanted for kind, read, wanted in tests)
-            ]
-
+        table = self._table(key, related)
         parent: Any = related.relationship.parent.selectable
-        name = self._names.add(table.correlate(None).scalar_subquery())
-        references = self._names.add(parent.corresponding_column(local))
+        name = self._names.add(table.query.scalar_subquery())
+        references = self._names.add(parent.corresponding_column(table.link.local))
         return Relation(
-            values,
-            cast(ItemType, reading.type),
+            lambda row: table.values(Row.of(row)),
+            cast(ItemType, table.type),
             table=name,
             column="writ_value",
             key="writ_parent",
             references=f"{OWN_TABLE}.{references}",
-            where=where,
+            where=table.where,
         )
+
+    def _table(self, key: str, related: Related) -> _Table:
+        own = related.relationship.property
+        if not isinstance(own, RelationshipProperty) or not _is_plain(own):
+            raise ValueError(
+                f"`{key}` needs a relationship that loads all rows of one foreign key: "
+                "put its other conditions into `where`"
+            )
+        link, sources = Link(own), {own.target, own.secondary}
+        query: Select[Any] = select(link.remote.label("writ_parent"))
+        if own.secondaryjoin is not None:
+            query = query.where(own.secondaryjoin)
+        if isinstance(related.column, Related):
+            inner = self._table(key, related.column)
+            rows = inner.query.subquery()
+            query = query.add_columns(*list(rows.c)[1:]).where(
+                rows.c.writ_parent == inner.link.local
+            )
+            sources.add(cast(Any, rows))
+            kind, where, values = inner.type, dict(inner.where), inner.values
+        else:
+            reading, value = self._attribute(key, related.column)
+            query = query.add_columns(reading.expression.label("writ_value"))
+            kind, where, values = reading.type, {}, lambda row: [value(row)]
+        query, passes = self._restrict(key, related.where, query, where)
+        if not set(query.get_final_froms()) <= sources:
+            raise ValueError(
+                f"`{key}` has a column of another table than its relationship's: "
+                "reach it with a further `Related`"
+            )
+
+        def read(row: Row) -> list[Any]:
+            return [value for one in link.rows(row) if passes(one) for value in values(one)]
+
+        return _Table(link, query.correlate(None), where, kind, read)
+
+    def _restrict(
+        self, key: str, wanted: Mapping[Any, object], query: Select[Any], where: dict[str, str]
+    ) -> tuple[Select[Any], Callable[[Row], bool]]:
+        """Adds the tests of texts to `where`, and the others to the query."""
+        if not isinstance(wanted, Mapping):
+            raise ValueError(
+                f"`where` of `{key}` maps columns to values: for another condition, "
+                "define a `column_property` and map that to `True`"
+            )
+        tests = []
+        for column, value in wanted.items():
+            own, source = self._attribute(key, column)
+            try:
+                expected = typed(own.type, value)
+            except UnreadableError:
+                raise ValueError(f"`where` of `{key}` has a value of another type") from None
+            tests.append((own.type, source, expected))
+            if own.type in ("text", "enum") and value is not None:
+                # Writ's SQL compares text exactly under every collation.
+                name = f"writ_test_{len(where)}"
+                query, where[name] = query.add_columns(own.expression.label(name)), text(expected)
+            elif own.type in ("integer", "boolean", "uuid", "text", "enum") or (
+                own.type == "time" and value is None
+            ):
+                query = query.where(own.expression == value)
+            else:
+                raise ValueError(f"`where` of `{key}` cannot compare the type {own.type}")
+        return query, lambda row: all(typed(kind, read(row)) == it for kind, read, it in tests)
 
 
 class PlanFields(TypedDict):
@@ -172,7 +236,7 @@ class Columns:
         orders = session.scalars(select(Order).where(columns.filter(plan)))
 
     Policies see each attribute's value. `filter` refuses a plan that needs a value which SQL cannot
-    compute. Prefer `ModelResource`, which also builds the checks.
+    compute, or that tests an enum's stored name. Prefer `ModelResource`, which builds checks too.
     """
 
     def __init__(
@@ -185,6 +249,8 @@ class Columns:
         readings = ColumnsTypes(dialect)
         # The key for each pattern of SQL that `filter` refuses.
         self._unreadable: dict[str, str] = {}
+        # The key and the stored names of each column with an enum.
+        self._enums: dict[str, tuple[str, Mapping[str, str]]] = {}
         names: dict[str, str] = {}
         types: dict[str, ColumnType] = {}
         for key, column in columns.items():
@@ -194,6 +260,8 @@ class Columns:
             name = self._names.add(reading.expression, DATE_SUFFIX if reading.is_date else "")
             names[key] = name
             types[name] = "text" if reading.is_date and ":" not in key else reading.type
+            if reading.renamed:
+                self._enums[name] = key, reading.renamed
             if found is None:
                 self._unreadable[name + ('["`](?! IS (NOT )?NULL)' if presence else '["`]')] = key
         self.fields: PlanFields = {"columns": names, "types": types, "dialect": self._names.dialect}
@@ -203,6 +271,12 @@ class Columns:
         for pattern, key in self._unreadable.items():
             if re.search(pattern, plan.sql or ""):
                 raise ValueError(_unreadable(key))
+        for column, (key, values) in self._enums.items():
+            if name := stored_name(plan.tree, column, values):
+                raise ValueError(
+                    f"a policy tests `{key}` for the stored name {name!r}, but policies see the "
+                    f'value {values[name]!r}: correct it, or map the key to Typed(COLUMN, "text")'
+                )
         return self._names.filter(plan)
 
 
@@ -236,12 +310,7 @@ def _unreadable(key: str) -> str:
 
 
 def _value(name: str, reading: Reading, row: Any) -> Any:
-    state = inspect(row, raiseerr=False)
-    # Before its INSERT, a row reports `None` for a column that will get a default.
-    is_new = isinstance(state, InstanceState) and not state.has_identity
-    if is_new and name in state.unloaded:
-        raise UnreadableError
-    value = member(row, name)
+    value = Row.of(row).value(name)
     return _without_padding(value) if reading.is_padded else value
 
 
@@ -251,10 +320,8 @@ def _without_padding(value: Any) -> Any:
     return value.rstrip(" ") if isinstance(value, str) else value
 
 
-def _joined_columns(link: RelationshipProperty[Any]) -> tuple[Expression, Expression]:
-    """Returns the resource's column, and the column of the other table that equals it."""
-    pairs = link.local_remote_pairs or ()
-    return next(pair for pair in pairs if link.primaryjoin.compare(pair[0] == pair[1]))
+def _is_primary_key(column: SQLColumnExpression[Any] | Typed | Related) -> bool:
+    return not isinstance(column, Related) and _expression(column).primary_key
 
 
 def _is_plain(link: RelationshipProperty[Any]) -> bool:

@@ -12,6 +12,10 @@ __all__ = ["FakeAsyncClient", "FakeClient"]
 ENDPOINT = "http://fake.invalid"
 
 
+def _reply(fields: Json) -> Response:
+    return 200, json.dumps(fields | {"consistency_token": "fake", "staleness_ms": 0}).encode()
+
+
 class _FakeNode:
     def __init__(self, allows: Callable[[Json], bool]) -> None:
         self.allows = allows
@@ -19,6 +23,9 @@ class _FakeNode:
 
     def _answer(self, attempt: Attempt) -> Response:
         path = attempt.url.removeprefix(ENDPOINT)
+        if path == "/v1/authenticate":
+            request = json.loads(attempt.body)
+            return _reply(self._decide(request | {"action": f"{request['service']}:Authenticate"}))
         if path not in ("/v1/check", "/v1/authorize", "/v1/check/batch", "/v1/plan"):
             raise NotImplementedError("a fake client answers only checks and plans")
         body = json.loads(attempt.body)
@@ -32,7 +39,7 @@ class _FakeNode:
             reply |= {"kind": "all", "tree": {"op": "true"}, "sql": "(1 = 1)"}
         elif path == "/v1/plan":
             reply |= {"kind": "none", "tree": {"op": "false"}, "sql": "(1 = 0)"}
-        return 200, json.dumps(reply | {"consistency_token": "fake", "staleness_ms": 0}).encode()
+        return _reply(reply)
 
     def _decide(self, request: Json) -> Json:
         self.requests.append(request)
@@ -48,7 +55,8 @@ class _FakeNode:
 class FakeClient(_FakeNode, Client):
     """Passes the fields of each check or plan to `allows`, and records them in `requests`.
 
-    A plan has all rows or none. A bearer token is its own principal.
+    A plan has all rows or none. A bearer token is its own principal. `authenticate` asks
+    `allows` about the action `SERVICE:Authenticate`.
     """
 
     def __init__(self, allows: Callable[[Json], bool]) -> None:

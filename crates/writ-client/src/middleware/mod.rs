@@ -15,6 +15,7 @@
 //!
 //! Put the layer on the outermost router, because a nested one sees only a part of the path.
 
+mod refusal;
 mod routes;
 mod rows;
 mod target;
@@ -28,19 +29,18 @@ use std::{
 };
 
 use bytes::Bytes;
-use http::{
-    HeaderValue, Request, Response, StatusCode,
-    header::{AUTHORIZATION, CONTENT_TYPE, WWW_AUTHENTICATE},
-    request::Parts,
-};
+use http::{Request, Response, StatusCode, header::AUTHORIZATION, request::Parts};
 use http_body::Body;
 use http_body_util::{BodyExt as _, Either, Full, LengthLimitError, Limited};
 use tower::{BoxError, Layer, Service};
 
-pub use self::routes::Route;
+pub use self::{
+    refusal::{Reason, Refusal},
+    routes::Route,
+};
 use crate::{
-    Caller, Client, Context, Error, ErrorDetail, InvalidSetting, SignedRequest, Subject,
-    TypedCheck, Variables, resource::Lookup,
+    Caller, Claims, Client, Context, Decision, Error, ErrorDetail, InvalidSetting, SignedRequest,
+    Subject, TypedCheck, Variables, resource::Lookup,
 };
 
 const ANONYMOUS: &str = "anonymous";
@@ -60,6 +60,8 @@ pub struct Access {
     pub subject: Subject,
     /// The condition keys of the client's connection.
     pub context: Context,
+    /// The payload of the client's JWT, which Writ has verified.
+    pub claims: Claims,
 }
 
 impl Access {
@@ -70,6 +72,7 @@ impl Access {
 }
 
 type FindSubject = dyn Fn(&Parts) -> Lookup<Subject> + Send + Sync;
+type Refuse = dyn Fn(&Refusal, &Parts) -> Response<String> + Send + Sync;
 
 /// Wraps a service in a [`WritService`].
 #[derive(Clone)]
@@ -81,6 +84,7 @@ pub struct WritLayer {
     source_ip: fn(&Parts) -> Option<IpAddr>,
     subject: Option<Arc<FindSubject>>,
     has_visitors: bool,
+    refuse: Arc<Refuse>,
 }
 
 /// Guards the service `S`.
@@ -90,7 +94,7 @@ pub struct WritService<S> {
     inner: S,
 }
 
-/// The layer answers a request itself.
+/// A refusal whose reason follows from its status.
 struct Rejection(StatusCode, &'static str);
 
 impl WritLayer {
@@ -120,6 +124,7 @@ impl WritLayer {
             source_ip,
             subject: None,
             has_visitors: false,
+            refuse: Arc::new(|refusal, _| refusal.to_response()),
         })
     }
 
@@ -152,26 +157,42 @@ impl WritLayer {
         Self { has_visitors: true, ..self }
     }
 
-    async fn admit<B>(&self, request: Request<B>) -> Result<Request<CheckedBody<B>>, Rejection>
+    /// Sets the answer to a refused request. The default is [`Refusal::to_response`].
+    #[must_use]
+    pub fn refuse(
+        self,
+        answer: impl Fn(&Refusal, &Parts) -> Response<String> + Send + Sync + 'static,
+    ) -> Self {
+        Self { refuse: Arc::new(answer), ..self }
+    }
+
+    async fn admit<B>(&self, parts: &mut Parts, body: B) -> Result<CheckedBody<B>, Refusal>
     where
         B: Body<Error: Into<BoxError>>,
     {
-        let (mut parts, body) = request.into_parts();
-        target::check_headers(&parts.headers, raw_target(&parts))?;
-        let (route, values) = routes::find(&self.routes, &parts.method, raw_target(&parts))?;
-        if route.permission.is_none() {
-            return Ok(Request::from_parts(parts, Either::Left(body)));
-        }
-        let (subject, body) = self.credential(&parts, body).await?;
+        target::check_headers(&parts.headers, raw_target(parts))?;
+        let (route, values) = routes::find(&self.routes, &parts.method, raw_target(parts))?;
+        let Some((action, _)) = &route.permission else { return Ok(Either::Left(body)) };
+        let (subject, body) = self.credential(parts, body).await?;
         let secure = ("aws:SecureTransport", self.origin.starts_with("https:").to_string());
-        let source = (self.source_ip)(&parts).map(|ip| ip.to_canonical().to_string());
+        let source = (self.source_ip)(parts).map(|ip| ip.to_canonical().to_string());
         let keys = [secure].into_iter().chain(source.map(|ip| ("aws:SourceIp", ip)));
         let context = keys.map(|(key, value)| (key.to_owned(), vec![value])).collect();
         let caller = Caller { context, ..Caller::new(subject) };
-        let principal = self.check_route(route, &values, &caller, &mut parts).await?;
+        let decision = match &route.service {
+            Some(service) => {
+                let decision = self.client.authenticate(&caller, service).await;
+                required(decision, &caller.subject, Reason::Denied, None)?
+            }
+            None => self.check_route((route, action), &values, &caller, parts).await?,
+        };
         let Caller { subject, context, .. } = caller;
-        parts.extensions.insert(Access { principal, subject, context });
-        Ok(Request::from_parts(parts, body))
+        let principal = match &subject {
+            Subject::Principal(name) => name.clone(),
+            Subject::Request(_) | Subject::BearerToken(_) => decision.principal.unwrap_or_default(),
+        };
+        parts.extensions.insert(Access { principal, subject, context, claims: decision.claims });
+        Ok(body)
     }
 
     async fn credential<B>(
@@ -220,46 +241,36 @@ impl WritLayer {
         Ok((Subject::Request(request), Either::Right(Full::new(bytes))))
     }
 
-    /// Returns the client's principal, and adds the route's row to the extensions.
+    /// Returns the allow, and adds the route's row to the extensions.
     async fn check_route(
         &self,
-        route: &Route,
+        (route, action): (&Route, &str),
         values: &Variables,
         caller: &Caller,
         parts: &mut Parts,
-    ) -> Result<String, Rejection> {
-        if let (Some(rows), Some((action, _))) = (&route.rows, &route.permission) {
+    ) -> Result<Decision, Refusal> {
+        if let Some(rows) = &route.rows {
             let lookup = rows.load(values.clone(), parts, caller, action);
             if let Some((check, row)) = lookup.await.map_err(failed_lookup)? {
+                let allow = self.require(check, Reason::Hidden).await?;
                 parts.extensions.extend(row);
-                return self.require(check).await;
+                return Ok(allow);
             }
         }
         // A missing row is checked too, so that a bad credential's answer does not depend on it.
-        let mut principal = String::new();
+        let reason = if route.rows.is_some() { Reason::Missing } else { Reason::Denied };
+        let mut allow = None;
         for check in route.checks(caller, values) {
-            principal = self.require(check).await?;
+            allow = Some(self.require(check, reason).await?);
         }
-        if route.rows.is_some() { Err(denial(&caller.subject)) } else { Ok(principal) }
+        let denial = || Refusal::denial(&caller.subject, reason, Some(action));
+        allow.filter(|_| route.rows.is_none()).ok_or_else(denial)
     }
 
-    /// Returns the client's principal if Writ allows the check.
-    async fn require(&self, mut typed: TypedCheck) -> Result<String, Rejection> {
+    async fn require(&self, mut typed: TypedCheck, reason: Reason) -> Result<Decision, Refusal> {
         typed.check.verdict_only = true;
-        let decision = self.client.check_typed(&typed).await.map_err(|error| {
-            tracing::error!(%error, "Writ gave no decision");
-            if matches!(error, Error::Refused { status: 400 | 413, .. }) {
-                Rejection(StatusCode::BAD_REQUEST, "the request cannot be authorized")
-            } else {
-                Rejection(StatusCode::SERVICE_UNAVAILABLE, "authorization is unavailable")
-            }
-        })?;
-        match (decision.error, typed.check.subject) {
-            (Some(error), subject) => Err(unidentified(&subject, error)),
-            (None, subject) if !decision.allowed => Err(denial(&subject)),
-            (None, Subject::Principal(name)) => Ok(name),
-            (None, _) => Ok(decision.principal.unwrap_or_default()),
-        }
+        let decision = self.client.check_typed(&typed).await;
+        required(decision, &typed.check.subject, reason, Some(&typed.check.action))
     }
 }
 
@@ -299,42 +310,43 @@ where
         let clone = self.clone();
         let Self { layer, mut inner } = std::mem::replace(self, clone);
         Box::pin(async move {
-            match layer.admit(request).await {
-                Ok(request) => inner.call(request).await,
-                Err(rejection) => Ok(rejection.into_response()),
+            let (mut parts, body) = request.into_parts();
+            match layer.admit(&mut parts, body).await {
+                Ok(body) => inner.call(Request::from_parts(parts, body)).await,
+                Err(refusal) => Ok((layer.refuse)(&refusal, &parts).map(R::from)),
             }
         })
     }
 }
 
-impl Rejection {
-    fn into_response<R: From<String>>(self) -> Response<R> {
-        let Self(status, message) = self;
-        let mut response = Response::new(R::from(format!("{message}\n")));
-        *response.status_mut() = status;
-        response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("text/plain"));
-        if status == StatusCode::UNAUTHORIZED {
-            response.headers_mut().insert(WWW_AUTHENTICATE, HeaderValue::from_static("Bearer"));
+/// Returns a decision that allows. A deny has this reason and action.
+fn required(
+    decision: Result<Decision, Error>,
+    subject: &Subject,
+    reason: Reason,
+    action: Option<&str>,
+) -> Result<Decision, Refusal> {
+    let decision = decision.map_err(|error| {
+        tracing::error!(%error, "Writ gave no decision");
+        if matches!(error, Error::Refused { status: 400 | 413, .. }) {
+            Rejection(StatusCode::BAD_REQUEST, "the request cannot be authorized")
+        } else {
+            Rejection(StatusCode::SERVICE_UNAVAILABLE, "authorization is unavailable")
         }
-        response
-    }
-}
-
-fn unidentified(subject: &Subject, ErrorDetail { code, message }: ErrorDetail) -> Rejection {
+    })?;
+    let Some(ErrorDetail { code, message }) = decision.error else {
+        return decision
+            .allowed
+            .then_some(decision)
+            .ok_or_else(|| Refusal::denial(subject, reason, action));
+    };
     // No part of a signed request may reach the log, so its refusal gives only the code.
     let cause = (!matches!(subject, Subject::Request(_))).then_some(message);
     tracing::info!(code, cause, "Writ cannot identify the client");
     if code == "NoSuchEntity" {
-        denial(subject)
-    } else {
-        Rejection(StatusCode::UNAUTHORIZED, "the credential is not valid")
+        return Err(Refusal::denial(subject, Reason::Denied, action));
     }
-}
-
-/// A visitor may get access by signing in.
-fn denial(subject: &Subject) -> Rejection {
-    let is_visitor = matches!(subject, Subject::Principal(name) if name == ANONYMOUS);
-    if is_visitor { NO_CREDENTIAL } else { Rejection(StatusCode::FORBIDDEN, "access denied") }
+    Err(Rejection(StatusCode::UNAUTHORIZED, "the credential is not valid").into())
 }
 
 fn failed_lookup(error: BoxError) -> Rejection {

@@ -21,6 +21,8 @@ pub struct Route {
     /// The action and the resource's template. A public route has none.
     pub(super) permission: Option<(String, String)>,
     absent: Option<Vec<String>>,
+    /// Set if the rule needs only a valid caller.
+    pub(super) service: Option<String>,
     /// The wrapper keeps a route `UnwindSafe`.
     pub(super) rows: Option<Arc<AssertUnwindSafe<Box<dyn Rows>>>>,
 }
@@ -54,7 +56,17 @@ impl Route {
     /// Returns a rule for requests that need no credential.
     pub fn public(methods: impl IntoIterator<Item = Method>, path: &str) -> Self {
         let (methods, path) = (methods.into_iter().collect(), path.to_owned());
-        Self { methods, path, permission: None, absent: None, rows: None }
+        Self { methods, path, permission: None, absent: None, service: None, rows: None }
+    }
+
+    /// Returns a rule that needs only a valid caller. `service` is the prefix of your actions.
+    pub fn authenticated(
+        methods: impl IntoIterator<Item = Method>,
+        path: &str,
+        service: &str,
+    ) -> Self {
+        let action = format!("{service}:Authenticate");
+        Self { service: Some(service.to_owned()), ..Self::new(methods, path, &action, "*") }
     }
 
     /// Lists the resource keys that count as absent; all others are unknown. A final `*` covers a
@@ -108,7 +120,9 @@ impl Route {
         let bare = values.iter().map(|(name, it)| (name.clone(), it.trim_end_matches('/').into()));
         let mut arns = [values, &bare.collect()].map(|it| template::fill(resource, it)).to_vec();
         arns.dedup();
-        let strict = self.absent.as_ref().map_or(resource.contains('{'), |keys| *keys != ["*"]);
+        // The check of a missing row only verifies the credential.
+        let has_keys = resource.contains('{') && self.rows.is_none();
+        let strict = self.absent.as_ref().map_or(has_keys, |keys| *keys != ["*"]);
         let absent = self.absent.clone().filter(|_| strict).unwrap_or_default();
         let check =
             |arn| TypedCheck { strict, absent: absent.clone(), ..caller.check(action, arn) };

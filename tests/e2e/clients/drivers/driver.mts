@@ -32,6 +32,7 @@ async function call({ client: index, name, fields }: any) {
   const client = clients[index];
   if (name === "batch") return { truthy: (await client.batch(fields.checks, fields)).map(Boolean) };
   if (name === "rows") return askAboutRows(client, fields);
+  if (name === "write") return askAboutWrite(client, fields);
   if (name === "natives") [name, fields.context] = ["check", NATIVES];
   if (name === "call") return { answer: await client.call(fields.name, fields.fields, fields) };
   if (name === "cursor") return { answer: await client.cursor() };
@@ -74,6 +75,13 @@ async function askAboutRows(client: writ.Client, { resource, actions, rows, ...s
   return { actions: allowed.map((one) => [...one]), plan };
 }
 
+async function askAboutWrite(client: writ.Client, { resource, action, rows, ...subject }: any) {
+  const allow = await (rows.length === 1
+    ? declare(resource).checkCreate(client, { subject }, action, rows[0])
+    : declare(resource).checkUpdate(client, { subject }, action, rows[0], rows[1]));
+  return { truthy: Boolean(allow), claims: allow?.claims };
+}
+
 async function fromCookie({ headers }: IncomingMessage) {
   const [name, value] = headers.cookie?.split("=") ?? [];
   if (name) return name === "principal" ? { principal: value } : { bearer_token: value };
@@ -83,16 +91,20 @@ async function serve({ client: index, body_bytes_max: bodyBytesMax, mount, ...re
   const client = clients[index];
   for (const one of rest.routes) if (one.resource?.arn) one.resource = declare(one.resource);
   const options = { ...rest, client, bodyBytesMax, subject: rest.cookies && fromCookie };
+  if (rest.refusals) {
+    options.refuse = (refusal: object, _: unknown, response: express.Response) =>
+      response.status(418).json({ action: null, ...refusal });
+  }
   const app = express();
   app.use(mount ?? "/", writMiddleware(options));
   app.use(express.text({ type: () => true, limit: "2mb" }));
   app.use(mount ?? "/", async (request, response) => {
     const [body, access] = [request.body ?? "", request.writ];
     if (!access) return void response.json({ body });
-    const { principal, subject, context, row } = access;
+    const { principal, subject, context, row, claims } = access;
     const check = { ...subject, context, action: "shop:Again", resource: "*" };
     const again = await ("principal" in subject ? client.check(check) : client.authorize(check));
-    response.json({ body, principal, row, again: Boolean(again), text: show(access) });
+    response.json({ body, principal, row, claims, again: Boolean(again), text: show(access) });
   });
   const server = app.listen(0, "127.0.0.1");
   server.on("upgrade", writUpgrade(options, (_, socket) => socket.end("HTTP/1.1 101 OK\r\n\r\n")));

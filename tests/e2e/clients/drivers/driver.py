@@ -57,6 +57,8 @@ def new(endpoints, api_key, timeout_ms, failback_ms, ca=None):
 def call(client, name, fields):
     if name == "rows":
         return ask_about_rows(clients[client], **fields)
+    if name == "write":
+        return ask_about_write(clients[client], **fields)
     if name == "natives":
         name, fields["context"] = "check", NATIVES
     if name == "wait":
@@ -81,7 +83,8 @@ def finish(answer):
 def declare(arn, variables, attributes, absent, rows=None):
     def field(source):
         if "relation" in source:
-            return writ_client.Relation(source["field"], **source["relation"])
+            keys = source.get("keys")
+            return writ_client.Relation(source["field"], **source["relation"], keys=keys)
         kind, column = source["type"], source["column"]
         name = column.rpartition(".")[2]
         if kind == "json_text":
@@ -110,6 +113,12 @@ def ask_about_rows(client, resource, actions, rows, **subject):
     return {"actions": [list(one) for one in allowed], "plan": dataclasses.asdict(plan)}
 
 
+def ask_about_write(client, resource, action, rows, **subject):
+    check = client.check_create if len(rows) == 1 else client.check_update
+    decision = finish(check(declare(**resource), action, *rows, **subject))
+    return {"truthy": bool(decision), "claims": decision.claims}
+
+
 def watch(batches, count):
     async def receive():
         return await anext(batches)
@@ -123,7 +132,7 @@ def watch(batches, count):
     return [dataclasses.asdict(batch) for batch in seen]
 
 
-def serve(client, routes, mount=None, cookies=False, **settings):
+def serve(client, routes, mount=None, cookies=False, refusals=False, **settings):
     async def echo(request):
         reply = {"body": (await request.body()).decode()}
         if access := request.scope.get("writ"):
@@ -132,15 +141,14 @@ def serve(client, routes, mount=None, cookies=False, **settings):
                 action="shop:Again", resource="*", context=access.context, **access.subject
             )
             reply |= {"principal": access.principal, "again": bool(again), "text": repr(access)}
-            reply["row"] = access.row
+            reply |= {"row": access.row, "claims": access.claims}
         return JSONResponse(reply)
 
     if cookies:
         settings["subject"] = lambda scope: HTTPConnection(scope).cookies or None
-    for route in routes:
-        if isinstance(route.get("resource"), dict):
-            route["resource"] = declare(**route["resource"])
-    rules = [Route.public(**one) if one.pop("public", False) else Route(**one) for one in routes]
+    if refusals:
+        settings["refuse"] = lambda refusal, _: JSONResponse(dataclasses.asdict(refusal), 418)
+    rules = [make_rule(**one) for one in routes]
     app = Starlette(routes=[Endpoint("/{path:path}", echo, methods=["GET", "POST", "DELETE"])])
     app.add_middleware(WritMiddleware, client=clients[client], routes=rules, **settings)
     app.build_middleware_stack()
@@ -150,6 +158,14 @@ def serve(client, routes, mount=None, cookies=False, **settings):
     server = uvicorn.Server(uvicorn.Config(app, lifespan="on", log_level="warning"))
     asyncio.run_coroutine_threadsafe(server.serve([listener]), LOOP)
     return {"port": listener.getsockname()[1]}
+
+
+def make_rule(public=False, authenticated=None, **route):
+    if isinstance(route.get("resource"), dict):
+        route["resource"] = declare(**route["resource"])
+    if authenticated is not None:
+        return Route.authenticated(**route, service=authenticated)
+    return Route.public(**route) if public else Route(**route)
 
 
 class Commands(BaseHTTPRequestHandler):

@@ -5,7 +5,7 @@ use std::{
     time::{Duration, UNIX_EPOCH},
 };
 
-use axum::{Extension, Router, extract::Path, http::Method, routing::post};
+use axum::{Extension, Router, extract::Path, http::{Method, Response}, routing::post};
 use hyper::server::conn::http1;
 use hyper_util::{rt::TokioIo, service::TowerToHyperService};
 use rustls::pki_types::{CertificateDer, pem::PemObject as _};
@@ -16,7 +16,7 @@ use writ_client::{
     AccessKey, Caller, Changes, Check, Client, ColumnType, Context, Dialect, Error, Fact,
     FieldType, InvalidSetting, Operation, PlanRequest, Relation, Resource, SignedRequest, Stage,
     Subject, Type, TypedCheck, Wait,
-    middleware::{Access, Route, WritLayer},
+    middleware::{Access, Refusal, Route, WritLayer},
 };
 
 static CLIENTS: Mutex<Vec<Client>> = Mutex::new(Vec::new());
@@ -89,6 +89,7 @@ async fn call(client: Client, name: &str, fields: &Value) -> Result<Value, Error
             );
         }
         "rows" => return ask_about_rows(client, fields).await,
+        "write" => return ask_about_write(client, fields).await,
         "natives" => {
             let typed = TypedCheck::from(check(fields))
                 .with_fact("a:time", UNIX_EPOCH + Duration::from_millis(86_400_123))
@@ -147,11 +148,14 @@ fn declare(fields: &Value) -> Result<Resource<Value>, InvalidSetting> {
                 let [table, column, own, other] =
                     ["table", "column", "key", "references"].map(|name| text(&it[name]));
                 let relation = Relation::new(&table, &column, &own, &other);
-                builder.relation(
-                    &key,
-                    relation.only_where("level", &text(&it["where"]["level"])),
-                    read,
-                )
+                if let Some(keys) = get::<Option<[String; 2]>>(&source, "keys") {
+                    let path = text(&source["field"]);
+                    let keys = move |row: &Value| keys.each_ref().map(|key| follow(row, key));
+                    builder.parent(&key, relation, keys, move |row| follow(row, &path))
+                } else {
+                    let level = text(&it["where"]["level"]);
+                    builder.relation(&key, relation.only_where("level", &level), read)
+                }
             }
             (_, Some(FieldType::One(kind))) if !key.contains(':') => {
                 builder.variable(&key, kind, &column, read)
@@ -167,6 +171,11 @@ fn declare(fields: &Value) -> Result<Resource<Value>, InvalidSetting> {
         })
     });
     builder.absent(get::<Vec<String>>(fields, "absent")).build()
+}
+
+fn follow(row: &Value, path: &str) -> Fact {
+    let found = path.split('.').try_fold(row, |it, name| if it.is_null() { Some(it) } else { it.get(name) });
+    found.cloned().map_or(Fact::Unknown, Fact::from)
 }
 
 fn field_type(name: &str) -> FieldType {
@@ -189,12 +198,25 @@ async fn ask_about_rows(client: Client, fields: &Value) -> Result<Value, Error> 
     Ok(json!({"actions": allowed, "plan": plan}))
 }
 
+async fn ask_about_write(client: Client, fields: &Value) -> Result<Value, Error> {
+    let (resource, caller) = (declare(&fields["resource"]).unwrap(), Caller::new(subject(fields)));
+    let (action, rows): (String, Vec<Value>) = (get(fields, "action"), get(fields, "rows"));
+    let decision = match &rows[..] {
+        [before, after] => resource.check_update(&client, &caller, &action, before, after).await?,
+        _ => resource.check_create(&client, &caller, &action, &rows[0]).await?,
+    };
+    Ok(json!({"truthy": decision.allowed, "claims": decision.claims}))
+}
+
 async fn serve(client: Client, fields: &Value) -> Result<Value, InvalidSetting> {
     let routes = get::<Vec<Value>>(fields, "routes").into_iter().map(|one| {
         let text = |name| get::<String>(&one, name);
         let methods = get::<Vec<String>>(&one, "methods").into_iter();
         let methods = methods.map(|method| method.parse::<Method>().unwrap());
         let route = match &one["resource"] {
+            _ if one.get("authenticated").is_some() => {
+                Route::authenticated(methods, &text("path"), &text("authenticated"))
+            }
             Value::Null => Route::public(methods, &text("path")),
             Value::String(arn) => Route::new(methods, &text("path"), &text("action"), arn),
             other => Route::for_resource(methods, &text("path"), &text("action"), &declare(other)?),
@@ -207,6 +229,14 @@ async fn serve(client: Client, fields: &Value) -> Result<Value, InvalidSetting> 
     if fields["visitors"] == true {
         layer = layer.visitors();
     }
+    if fields["refusals"] == true {
+        layer = layer.refuse(|refusal, _| {
+            let Refusal { status, message, reason, action, .. } = refusal;
+            let (status, reason) = (status.as_u16(), format!("{reason:?}"));
+            let body = json!({"status": status, "message": message, "reason": reason, "action": action});
+            Response::builder().status(418).body(body.to_string()).unwrap()
+        });
+    }
     if fields["cookies"] == true {
         layer = layer.subject(|parts| {
             let cookie =
@@ -218,12 +248,15 @@ async fn serve(client: Client, fields: &Value) -> Result<Value, InvalidSetting> 
     let echo = |access: Given<Access>, row: Given<Value>, body: String| async move {
         let Some(Extension(access)) = access else { return json!({"body": body}).to_string() };
         let text = format!("{access:?}");
-        let Access { principal, subject, context, .. } = access;
+        let Access { principal, subject, context, claims, .. } = access;
         let check = Check { context, ..Check::new(subject, "shop:Again", "*") };
         let again = client.check_typed(&check.into()).await.unwrap().allowed;
         let row = row.map(|row| row.0);
-        json!({"body": body, "principal": principal, "row": row, "again": again, "text": text})
-            .to_string()
+        json!({
+            "body": body, "principal": principal, "row": row, "claims": claims, "again": again,
+            "text": text,
+        })
+        .to_string()
     };
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let port = listener.local_addr().unwrap().port();
@@ -239,6 +272,7 @@ fn failure(error: Error) -> Value {
         }
         Error::TokenRefused { .. } => json!({"error": "token_refused", "text": text}),
         Error::CursorExpired { .. } => json!({"error": "cursor_expired", "text": text}),
+        Error::UnreadableRow { .. } => json!({"error": "invalid", "text": text}),
         _ => json!({"error": "unavailable", "text": text}),
     }
 }
