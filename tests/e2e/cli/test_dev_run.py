@@ -83,6 +83,13 @@ def test_a_script_that_polls_passes_and_its_racy_version_fails(run, tmp_path, mo
     ]
 
 
+def test_a_poll_gets_the_error_of_each_missed_write(run, tmp_path):
+    script = Path(__file__).parent / "scripts" / "assume.py"
+    assert "AccessDenied" in run(sys.executable, script, "InvalidClientTokenId", status=1).stderr
+    assert "CreateAccessKey" in [it["missed_write"]["action"] for it in stale_answers(tmp_path)]
+    run("--fail-on=any", sys.executable, script, "InvalidClientTokenId", "AccessDenied")
+
+
 def test_a_report_says_that_a_timed_lag_ran_out(run, monkeypatch):
     monkeypatch.setenv("PAUSE", "0.5")
     assert "the lag ran out before " in run("--lag=1ms", *ROTATE).stderr

@@ -406,6 +406,7 @@ mod tests {
             replicas: nodes.map(|_| 1),
             account_id: "123456789012".parse().unwrap(),
             lag: None,
+            has_endless_lag: false,
             route: None,
         };
         DevArguments { cluster, data_dir: directory.to_owned(), base_port: 7400, relayed: false }

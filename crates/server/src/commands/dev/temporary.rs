@@ -44,8 +44,8 @@ pub struct Arguments {
     /// stale-denial, stale-error and any. The attempts of a call that polls do not count.
     #[arg(long, value_name = "KINDS", value_delimiter = ',', value_parser = parse_kind)]
     fail_on: Vec<Selected>,
-    /// Run the command once for each route, each time on a new cluster. The exit status is the first
-    /// that is not 0, and --report gets a folder for each route.
+    /// Run the command once for each route, each time on a new cluster. The exit status is the
+    /// first that is not 0, and --report gets a folder for each route.
     #[arg(long, conflicts_with = "route")]
     all_routes: bool,
     /// Also write report.json, timeline.html and nodes.log to this directory.

@@ -156,7 +156,9 @@ fn hash_json(value: &Value, hasher: &mut DefaultHasher) {
         Value::Array(items) => items.iter().for_each(|item| hash_json(item, hasher)),
         // A client's signature has its time.
         Value::String(text) if text.starts_with("AWS4-") => text.split('/').next().hash(hasher),
-        other => other.hash(hasher),
+        plain @ (Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_)) => {
+            plain.hash(hasher)
+        }
     }
 }
 

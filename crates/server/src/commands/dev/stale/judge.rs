@@ -70,6 +70,8 @@ struct Case<'a> {
 enum Effect<'a> {
     /// The call, or one check of its batch, gets this answer.
     Answer(&'a Answer, Option<usize>),
+    /// The call no longer fails with this code.
+    EndOfError(&'a str),
     /// The call's own transaction opens a conflict.
     Conflict(&'a Entry),
     /// A name in the call of this account stands for this entity.
@@ -209,7 +211,10 @@ impl Judge {
     ) -> Result<Finding, Failure> {
         let check = case.answer.worst_check(&current);
         let (answer, current) = (case.answer.clone().only(check), current.only(check));
-        let at = self.deciding(case, seen, missed, Effect::Answer(&current, check)).await?;
+        // Each missed write can end another error, and a poll on AWS can get any of them.
+        let ended = answer.error().filter(|_| answer.error() != current.error());
+        let effect = ended.map_or(Effect::Answer(&current, check), Effect::EndOfError);
+        let at = self.deciding(case, seen, missed, effect).await?;
         let mut finding =
             self.finding(case, answer.kind(&current, case.call), missed, at, &current);
         finding.answer = answer.describe(&current);
@@ -335,6 +340,7 @@ impl Judge {
             Effect::Answer(current, check) => {
                 Ok(self.ask(case, vector).await?.only(check) == *current)
             }
+            Effect::EndOfError(code) => Ok(self.ask(case, vector).await?.error() != Some(code)),
             Effect::Conflict(own) => {
                 let events = self.state(case, &vector)?.apply(&own.transaction)?;
                 Ok(events.iter().any(|event| event.change == Change::Appeared))

@@ -71,7 +71,7 @@ impl Polls {
         is_often(self.misses.entry(missed).or_default())
     }
 
-    /// Records a current answer of the last call. Returns the finding of each answer that it excuses.
+    /// Records a current answer of the last call. Returns the findings that it excuses.
     pub(super) fn add_current(&mut self, call: &Call, answer: &Answer) -> Vec<usize> {
         let is_ended = |poll: &Poll| {
             // After one stale answer, an equal call is a retry only if nothing came between.
