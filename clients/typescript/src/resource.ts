@@ -46,7 +46,8 @@ export interface RelatedList {
   field: string;
   /**
    * For a parent: the row's foreign key, and the key of the loaded parent. The values are unknown
-   * if the two differ. `field` then has an array or one value. Each can be a path: `project.id`.
+   * if the two differ. `field` then has an array or one value, and JSON text is unknown. Each can
+   * be a path: `project.id`.
    */
   keys?: readonly [string, string];
 }
@@ -162,7 +163,7 @@ export class Resource<Row extends object = object> {
     if (unknown.length > 0) {
       client.warnOnce(
         `${action} was denied for a row with unknown keys: ${JSON.stringify(unknown)}. ` +
-          "Give each a value, or declare the `keys` of its relation.",
+          "Give each a value, and load each parent. A parent needs `keys`, and must exist.",
       );
     }
     const last = allows.at(-1);
@@ -271,6 +272,8 @@ function read(source: Column | RelatedList, row: object): Value[] | undefined {
   const [own, loaded] = source.keys.map((path) => keyText(follow(row, path)));
   if (own === undefined || own !== loaded) return undefined;
   const value = own === null ? null : follow(row, source.field);
+  // The JSON text of a list could also be one value.
+  if (Array.isArray(parsed(value))) return undefined;
   return readField(typeOf(source), Array.isArray(value) ? value : [value]);
 }
 

@@ -244,7 +244,7 @@ impl<R> ResourceBuilder<R> {
 
     /// Declares a key whose values come from a parent. `keys` returns the row's foreign key and the
     /// key of the loaded parent, and the values are unknown if they differ. `get` returns one value
-    /// or a list.
+    /// or a list. The JSON text of a list could be either, so it is unknown.
     pub fn parent<K, G>(mut self, key: &str, relation: Relation, keys: K, get: G) -> Self
     where
         K: Fn(&R) -> [Fact; 2] + Send + Sync + 'static,
@@ -255,10 +255,14 @@ impl<R> ResourceBuilder<R> {
         let get = Box::new(move |row: &R| match keys(row).map(|key| key.values()) {
             [own, loaded] if own.is_none() || own != loaded => Fact::Unknown,
             [own, _] if own == Some(Vec::new()) => Fact::Absent,
-            _ => match get(row) {
-                list @ Fact::List(_) => list,
-                one => Fact::List(vec![one]),
-            },
+            _ => {
+                let value = get(row);
+                match (&value, value.clone().parsed()) {
+                    (Fact::List(_), _) => value,
+                    (_, Fact::List(_)) => Fact::Unknown,
+                    _ => Fact::List(vec![value]),
+                }
+            }
         });
         self.attributes.push(Field { name, kind, column: None, compares_keys: true, get });
         self

@@ -1,5 +1,6 @@
 """One declaration of a resource, from which its checks and plans come. All of them are strict."""
 
+import json
 import re
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
@@ -290,7 +291,17 @@ def _read(field: Field | Relation, row: Any) -> Scalar | list[Scalar]:
     if (own is None) != (loaded is None) or text(scalar(own)) != text(scalar(loaded)):
         raise UnreadableError
     value = None if own is None else _follow(field.source, row)
+    if isinstance(value, str) and _is_json_list(value):
+        # The text could be one value or several.
+        raise UnreadableError
     return typed(_type(field), value if isinstance(value, LISTS) else [value])
+
+
+def _is_json_list(value: str) -> bool:
+    try:
+        return isinstance(json.loads(value), list)
+    except (ValueError, RecursionError):
+        return False
 
 
 def _follow(source: Source, row: Any) -> object:
