@@ -30,7 +30,7 @@ pub fn is_of_groups(key: &str) -> bool {
 }
 
 /// Returns true for a key that an application may have for its resources.
-pub(crate) fn is_of_resource(key: &str) -> bool {
+pub fn is_of_resource(key: &str) -> bool {
     match key.split_once(':') {
         Some(("aws", name)) => name.starts_with("resourcetag/"),
         Some((namespace, _)) => namespace != "saml" && !is_of_groups(key),

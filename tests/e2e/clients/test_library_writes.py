@@ -3,6 +3,7 @@
 import json
 
 import pytest
+import requests
 from support.gateways import allow, deny
 from support.guarded_app import App, rule
 from support.libraries import MIDDLEWARES
@@ -92,6 +93,7 @@ def test_only_the_last_variable_of_an_arn_can_be_missing(write):
         OWN | {"project_id": 6},
         OWN | {"project_id": None},
         OWN | {"project": {"id": 1}},
+        OWN | {"project": {"id": 1, "org": '["acme", "globex"]'}},
     ],
 )
 def test_a_parent_that_is_not_loaded_or_has_another_key_is_unknown(write, driver, row):
@@ -138,6 +140,31 @@ def test_the_log_names_an_undeclared_key_once(client, node, driver):
         assert reply["plan"]["undeclared_keys"] == ["docs:privat"]
     lines = [line for line in driver.log().splitlines() if "does not declare" in line]
     assert len(lines) == 1 and "docs:privat" in lines[0]
+
+
+def test_each_action_of_a_batch_names_its_undeclared_keys(node):
+    row = {"resource": "*", "strict": True, "context": {"docs:Org": "acme"}}
+    checks = [row | {"action": f"docs:{name}"} for name in ("Other", "Misspelt", "Misspelt")]
+    body = {"checks": [check | {"bearer_token": node.token} for check in checks]}
+    url, headers = f"{node.url}/v1/check/batch", dict(bearer(node.key))
+    results = requests.post(url, json=body, headers=headers, timeout=120).json()["results"]
+    assert [it.get("undeclared_keys") for it in results] == [None, ["docs:privat"], None]
+
+
+def test_only_a_deny_that_leaves_no_request_refuses_a_valid_caller(node):
+    node.add_user("guarded", [])
+    token = node.issuer.token(sub="guarded", org="acme")
+    no_mfa = {"BoolIfExists": {"aws:MultiFactorAuthPresent": "false"}}
+    for statement, is_admitted in [
+        ({"NotAction": ["docs:Read"], "Resource": "*"}, True),
+        ({"Action": "*", "NotResource": "arn:aws:docs:::*"}, True),
+        (deny("*", Condition={"StringNotEquals": {"docs:Org": f"${{{HOST}:org}}"}}), True),
+        (deny("*", Condition={"StringNotEquals": {f"{HOST}:org": "globex"}}), False),
+        (deny("*", Condition={"Null": {f"{HOST}:other": "true"}}), False),
+        ({"NotAction": "iam:*MFADevice", "Resource": "*", "Condition": no_mfa}, False),
+    ]:
+        node.set_policy("user", "guarded", {"Effect": "Deny", **statement})
+        assert bool(node.writ.authenticate(service="docs", bearer_token=token)) is is_admitted
 
 
 @middlewares

@@ -51,9 +51,16 @@ def json_lists(described, path=()):
         )
     else:
         return
-    kind = str(resolved(item).get("type"))
-    yield (*path, step), {"object": b"{}", "integer": b"1"}.get(kind, b'""')
+    yield (*path, step), smallest(item)
     yield from json_lists(item, (*path, step))
+
+
+def smallest(described):
+    described = resolved(described)
+    if described.get("type") != "object":
+        return b"1" if described.get("type") == "integer" else b'""'
+    members = ((name, described["properties"][name]) for name in described.get("required", []))
+    return b"{%s}" % b",".join(b'"%s":%s' % (name.encode(), smallest(it)) for name, it in members)
 
 
 def proto_lists(kind, path=()):

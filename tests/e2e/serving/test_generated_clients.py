@@ -28,6 +28,8 @@ ROUTES = sorted(
 CONTEXT = {"context": {"a:list": ["x", "y"], "a:mixed": [1, True], "a:number": 1, "a:text": "x"}}
 # Each needs one of several fields, which `required` cannot express.
 NEED_ONE_OF = {"CompareAccess"}
+# A release answers without these required fields, as if they were empty.
+TOLERATED = "ListUnsharedWrites.node ResubmitWrites.node Query.form WhoCan.action WhoCan.resource"
 generators = pytest.mark.soak("WRIT_PROGRAMS")
 
 
@@ -49,7 +51,7 @@ def fields_of(site, path, entry):
         return {"action": "s3:Get", "resource": "*", "request": signature}
     if path == "/v1/plan":
         return CHECK | {"dialect": "sqlite", "columns": {"a:b": "b"}, "absent": ["s3:*"]}
-    fields = request(site, name_of(entry))
+    fields = request(site, name_of(entry), "script")
     return fields | CONTEXT if path == "/v1/check" else fields
 
 
@@ -60,7 +62,9 @@ def send(site, path, fields):
         headers = {"Authorization": f"Bearer {site.api_key}"}
         reply = requests.get(url, fields, headers=headers, timeout=120)
     else:
-        headers = signed(site.cluster.administrator, url, body, "writ")["headers"]
+        is_own = path in ("/v1/RequestAccess", "/v1/CancelAccessRequest", "/v1/GetOwnAccess")
+        key = site.key if is_own else site.cluster.administrator
+        headers = signed(key, url, body, "writ")["headers"]
         reply = requests.post(url, body, headers=headers, timeout=120)
     return reply.status_code, reply.json()
 
@@ -99,9 +103,8 @@ def test_the_client_of_openapi_python_client_calls_every_route(site, tmp_path):
 def test_the_client_of_openapi_typescript_calls_every_route(site, tmp_path):
     generator = Path(programs.from_npm("openapi-typescript@7.13.0")) / ".bin"
     modules = Path(programs.from_npm("openapi-fetch@0.17.0"))
-    subprocess.run(
-        [generator / "openapi-typescript", DESCRIPTION, "-o", tmp_path / "api.d.ts"], check=True
-    )
+    options = ["--default-non-nullable=false", "-o", tmp_path / "api.d.ts"]
+    subprocess.run([generator / "openapi-typescript", DESCRIPTION, *options], check=True)
 
     def line_of(path, verb, _, fields):
         return [verb.upper(), path, {"body": fields} if verb == "post" else {}]
@@ -121,17 +124,22 @@ def test_the_client_of_openapi_typescript_calls_every_route(site, tmp_path):
 
 
 def test_a_field_is_required_if_the_node_refuses_a_request_without_it(site):
+    wrong = []
     for path, verb, entry in ROUTES:
         if verb == "post" and name_of(entry) not in STATUSES:
             required = body_of(entry).get("required", [])
             assert set(required) <= set(fields_of(site, path, entry)), path
             for name in required:
-                fields = {
-                    it: value for it, value in fields_of(site, path, entry).items() if it != name
-                }
-                assert send(site, path, fields)[0] == 400, (path, name)
+                fields = dict(fields_of(site, path, entry))
+                del fields[name]
+                status = send(site, path, fields)[0]
+                if (status == 200) != (f"{name_of(entry)}.{name}" in TOLERATED.split()):
+                    wrong.append((path, name, status))
             if not required and ROWS[name_of(entry)].has_message_form:
-                assert (send(site, path, {})[0] == 200) != (name_of(entry) in NEED_ONE_OF), path
+                status, reply = send(site, path, {})
+                if (status == 200) == (name_of(entry) in NEED_ONE_OF):
+                    wrong.append((path, reply))
+    assert not wrong, str(wrong)
 
 
 def test_sending_a_default_equals_omitting_it(site):

@@ -143,7 +143,8 @@ def test_a_grpc_client_may_compress_its_calls(site):
         check = CHECK | {"resource": "arn:aws:s3:::" + "a" * 1000}
         options = {"metadata": [("authorization", f"Bearer {key}")], "timeout": 60}
         stub = peer.stub(site.cluster.grpc(1), "Authorization/Check")
-        assert next(stub(iter([check]), compression=grpc.Compression.Gzip, **options)).allowed
+        [reply] = stub(iter([check]), compression=grpc.Compression.Gzip, **options)
+        assert reply.verdict and not reply.error_code
 
 
 def test_what_can_is_exact_under_a_permissions_boundary(site):

@@ -4,6 +4,7 @@
 //! for every condition key that a policy mentions. The question cannot set a key that derives from
 //! the principal or from its credential.
 
+mod admission;
 mod plan;
 
 use std::sync::Arc;
@@ -122,23 +123,6 @@ impl<'a> Question<'a> {
     /// Returns the verdict of the compiled policies, with the deciding statements.
     pub fn decision(&self, identity: &Identity, profile: &Profile) -> Decision {
         self.compiled(identity, profile, |policies, base, request| policies.decision(base, request))
-    }
-
-    /// Allows a principal that can act, unless it is denied both the question's action and one of
-    /// no service. A quarantine or a revocation of sessions denies both, and a rule about the
-    /// service's rows does not.
-    pub fn admission(&self, identity: &Identity, profile: &Profile) -> Verdict {
-        let asked = profile.asked();
-        if !profile.can_act {
-            return implicit(Layer::Identity).verdict;
-        }
-        if let Some(decision) = self.precluded(identity, &asked, &Context::new()) {
-            return decision.verdict;
-        }
-        let verdicts = [self.action, "no-service:Authenticate"]
-            .map(|action| Question { action, ..*self }.verdict(identity, profile));
-        let is_denied = verdicts.iter().all(|it| matches!(it, Verdict::ExplicitDeny { .. }));
-        if is_denied { verdicts[0] } else { Verdict::Allow }
     }
 
     /// Runs the interpreter on the current state, and explains its decision.

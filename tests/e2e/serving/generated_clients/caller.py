@@ -7,13 +7,15 @@ import importlib
 import json
 import sys
 import typing
+from pathlib import Path
 
-from generated import Client
+from generated import Client, api
 
 for line in sys.stdin:
     operation, fields = json.loads(line)
     name = "".join(f"_{it.lower()}" if it.isupper() else it for it in operation).lstrip("_")
-    call = importlib.import_module(f"generated.api.default.{name}").sync_detailed
+    [module] = Path(api.__path__[0]).glob(f"*/{name}.py")
+    call = importlib.import_module(f"generated.api.{module.parent.name}.{name}").sync_detailed
     if kind := typing.get_type_hints(call).get("body"):
         fields = {"body": (typing.get_args(kind) or [kind])[0].from_dict(fields)}
     reply = call(client=Client(sys.argv[1]), **fields)

@@ -175,7 +175,7 @@ fn bad_descriptions_of_rows_name_their_field() {
         `resource` is over its limit of 8 variables
         `columns` has the column name `t."id`, which must be up to 3 identifiers joined by dots, each of 1 to 63 letters, digits or `_`
         `columns` has the column name `a.b.c.d`, which must be up to 3 identifiers joined by dots, each of 1 to 63 letters, digits or `_`
-        `types` has `t.id`, whose type must be text, integer, boolean, number, uuid, time, enum, json or an array such as text[]
+        `types` has `t.id`, whose type must be text, integer, boolean, number, uuid, time, enum, json, json_scalars or an array such as text[]
         `types` has `id`, which is not a column name in `columns`
         `columns` has `k:a` twice
         `absent` has `K:A`, which is in `columns`

@@ -108,7 +108,10 @@ impl ChecksHttp {
                 let Served { value, consistency_token, staleness_ms } =
                     Box::pin(self.checks.authenticate(&requester, &check)).await?;
                 let served = Served { value: vec![value], consistency_token, staleness_ms };
-                reply::one(slice::from_ref(&check), Answers { served, undeclared: None })
+                reply::one(
+                    slice::from_ref(&check),
+                    Answers { served, undeclared: Default::default() },
+                )
             }
             Call::Plan(request) => {
                 let (check, options) = *request;

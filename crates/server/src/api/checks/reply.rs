@@ -1,6 +1,9 @@
 //! Writes the replies of the JSON API. The field names follow the gRPC messages.
 
-use std::fmt::{Display, Write as _};
+use std::{
+    collections::BTreeMap,
+    fmt::{Display, Write as _},
+};
 
 use aws_api::protocol::json::push_string;
 use serde::Serialize;
@@ -28,14 +31,14 @@ struct Text(String);
 
 pub(super) struct Answers {
     pub(super) served: Served<Vec<Answer>>,
-    /// The position of one check, and its undeclared keys.
-    pub(super) undeclared: Option<(usize, Vec<String>)>,
+    /// The undeclared keys of some checks, by position.
+    pub(super) undeclared: BTreeMap<usize, Vec<String>>,
 }
 
 pub(super) fn one(check: &[Check], Answers { served, undeclared }: Answers) -> Vec<u8> {
     let mut text = Text(String::with_capacity(RESULT_BYTES));
     check.iter().zip(served.value).for_each(|(check, answer)| text.open_result(check, answer));
-    text.undeclared_keys(0, undeclared.as_ref());
+    text.undeclared_keys(undeclared.get(&0));
     text.close(&served.consistency_token, served.staleness_ms)
 }
 
@@ -44,7 +47,7 @@ pub(super) fn batch(checks: &[Check], Answers { served, undeclared }: Answers) -
     let results = checks.iter().zip(served.value).enumerate();
     text.raw(r#"{"results":"#).list(results, |text, (at, (check, answer))| {
         text.open_result(check, answer);
-        text.undeclared_keys(at, undeclared.as_ref());
+        text.undeclared_keys(undeclared.get(&at));
     });
     text.close(&served.consistency_token, served.staleness_ms)
 }
@@ -98,8 +101,8 @@ impl Text {
         }
     }
 
-    fn undeclared_keys(&mut self, at: usize, found: Option<&(usize, Vec<String>)>) {
-        if let Some((_, keys)) = found.filter(|(own, keys)| *own == at && !keys.is_empty()) {
+    fn undeclared_keys(&mut self, keys: Option<&Vec<String>>) {
+        if let Some(keys) = keys {
             self.raw(r#","undeclared_keys":"#).value(&json!(keys));
         }
     }

@@ -42,7 +42,7 @@ impl Authorizations {
         let undeclared =
             self.checks.undeclared_keys(requester, None, (&checks, &served.value)).await;
         let mut replies = messages_of(&checks, served);
-        if let Some((at, keys)) = undeclared {
+        for (at, keys) in undeclared {
             replies[at].undeclared_keys = keys;
         }
         // Programs written for release 0.1.0 expect this status. That release has no API keys.
