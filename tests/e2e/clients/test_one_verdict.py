@@ -3,6 +3,7 @@
 import json
 import os
 from collections import Counter
+from decimal import Decimal
 from random import Random
 from uuid import UUID
 
@@ -186,8 +187,9 @@ def test_the_check_of_a_write_agrees_with_the_lists_before_and_after_it(node, db
                     verdict = node.writ.check_create(notes, READ, note, **subject).allowed
                 assert is_flushed or before or note in db.new
                 wanted = note.id in set(db.scalars(listed)) and (not before or note.id in earlier)
-                # Only the database can compute `large`.
-                is_exact = is_flushed or "docs:large" not in str(statements)
+                # Only the database can compute `large`. MySQL also rounds `seen`.
+                late = ["docs:large", *["docs:seen"] * (db.bind.name in ("mysql", "mariadb"))]
+                is_exact = is_flushed or not any(key in str(statements) for key in late)
                 case = f"seed {SEED}, policy {number}, {kind}: {json.dumps([statements, claims])}"
                 assert verdict == wanted if is_exact else verdict <= wanted, case
                 counts[kind, verdict] += 1
@@ -197,6 +199,24 @@ def test_the_check_of_a_write_agrees_with_the_lists_before_and_after_it(node, db
     for kind in "unsaved", "edited", "moved":
         assert min(counts[kind, True], counts[kind, False]) > POLICIES / 4
     assert counts["edited", "left"] and counts["moved", "left"]
+
+
+def test_a_write_cannot_pass_a_deny_by_a_value_that_the_database_rounds(node, db):
+    notes = Application(node, db).notes
+    limit = deny("*", Condition={"NumericGreaterThanEquals": {"docs:price": "100"}})
+    node.set_policy("user", "ada", allow("*"), limit)
+    for price, is_flushed, wanted in [
+        ("99.999", False, False),
+        ("99.999", True, False),
+        ("99.99", False, True),
+        ("1.001", True, True),
+    ]:
+        db.add(note := Note(id=UUID(int=1), price=Decimal(price)))
+        if is_flushed:
+            db.flush()
+        verdict = node.writ.check_create(notes, READ, note, principal=node.ada).allowed
+        db.rollback()
+        assert verdict is wanted, (price, is_flushed)
 
 
 def write(db, random, notes, kind, tested):

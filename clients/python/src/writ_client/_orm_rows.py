@@ -6,6 +6,8 @@ relationship that disagrees with its key and cannot be loaded again.
 
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
+from datetime import datetime
+from decimal import Decimal
 from typing import Any, TypeVar
 
 from sqlalchemy import Column, ColumnDefault, Select, inspect, select
@@ -59,6 +61,19 @@ class Row:
         if _is_outdated(state, name, column):
             raise UnreadableError
         return _loading(name, lambda: member(self.item, name))
+
+    def rounded(self, name: str, places: int | None) -> Any:
+        """In the check of a write, only the database knows the result of its own rounding."""
+        value, state = self.value(name), self.state
+        if state is None or not self.is_written or places is None or _fits(value, places):
+            return value
+        if not state.has_identity or _is_changed(state, name):
+            raise UnreadableError
+        if state.session is None or state.async_session is not None:
+            return value
+        # A flush leaves the attribute as it was assigned.
+        state.session.expire(self.item, [name])
+        return self.value(name)
 
     def _new_value(self, state: State, name: str, column: Expression) -> Any:
         """An INSERT also replaces an explicit `None` with the default."""
@@ -162,6 +177,15 @@ class Link:
 
 def has_changes(state: State) -> bool:
     return state.modified and any(_is_changed(state, one.key) for one in state.attrs)
+
+
+def _fits(value: object, places: int) -> bool:
+    if isinstance(value, datetime):
+        value = Decimal(value.microsecond).scaleb(-6)
+    if not isinstance(value, Decimal | float):
+        return True
+    exponent = Decimal(str(value)).normalize().as_tuple().exponent
+    return not isinstance(exponent, int) or exponent >= -places
 
 
 def _loading(name: str, load: Callable[[], T]) -> T:

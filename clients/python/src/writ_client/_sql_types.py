@@ -75,6 +75,8 @@ class Reading:
     """The expression's text equals a check's, so string operators can test it too."""
     is_decimal: bool = False
     """The attribute is a `Decimal`, whatever the type."""
+    places: int | None = None
+    """The database rounds a number, or the seconds of a time, to so many decimal places."""
     renamed: Mapping[str, str] = field(default_factory=dict)
     """For an enum: the value of each stored name that is no member's value."""
 
@@ -101,9 +103,13 @@ class ModelTypes:
         if isinstance(kind, sql.Float):
             return self._float(column, kind)
         if isinstance(kind, sql.Numeric):
-            return replace(self._decimal(column, kind), is_decimal=kind.asdecimal)
+            return replace(
+                self._decimal(column, kind), is_decimal=kind.asdecimal, places=kind.scale
+            )
         if isinstance(kind, sql.CHAR | sql.NCHAR) and self.dialect.name == "postgresql":
             return self._padded(column, kind.length or 1)
+        if isinstance(kind, sql.DateTime) and self.dialect.name in ("mysql", "mariadb"):
+            return Reading("time", column, places=getattr(kind, "fsp", None) or 0)
         for classes, name in PLAIN_TYPES:
             if isinstance(kind, classes):
                 return Reading(name, column, is_date=isinstance(kind, sql.Date))

@@ -310,7 +310,7 @@ def _unreadable(key: str) -> str:
 
 
 def _value(name: str, reading: Reading, row: Any) -> Any:
-    value = Row.of(row).value(name)
+    value = Row.of(row).rounded(name, reading.places)
     return _without_padding(value) if reading.is_padded else value
 
 
