@@ -64,6 +64,15 @@ pub enum Command {
     Deny(Decision),
     /// Withdraw your own pending request.
     Cancel(Decision),
+    /// Show a request with the access that it gives, also through roles, and its approvers.
+    Show {
+        /// The request's id or ARN.
+        #[arg(value_parser = NonEmptyStringValueParser::new())]
+        id: String,
+        /// Output and connection options.
+        #[command(flatten)]
+        options: Options,
+    },
 }
 
 /// The options of `approve`, `deny` and `cancel`.
@@ -87,10 +96,30 @@ pub(crate) async fn run(
     let reply: v1::AccessRequestReply = match command {
         Command::List { id, pending: only_pending, token, options: _ } => {
             let (id, consistency_token) = (id.unwrap_or_default(), token.join(","));
-            let filter = v1::ListAccessRequestsRequest { id, only_pending, consistency_token };
+            let filter = v1::ListAccessRequestsRequest {
+                id,
+                only_pending,
+                consistency_token,
+                with_details: false,
+            };
             let reply: v1::ListAccessRequestsReply =
                 options.call(environment, (SERVICE, "ListAccessRequests"), &filter).await?;
             output.show(options.output, to_table(&reply.requests), || to_value(&reply))?;
+            return Ok(Exit::Ok);
+        }
+        Command::Show { id, options: _ } => {
+            let filter =
+                v1::ListAccessRequestsRequest { id, with_details: true, ..Default::default() };
+            let reply: v1::ListAccessRequestsReply =
+                options.call(environment, (SERVICE, "ListAccessRequests"), &filter).await?;
+            if reply.requests.is_empty() {
+                return Err(Error::Refused(tonic::Status::not_found(
+                    "you can see no such request",
+                )));
+            }
+            let details = reply.details.as_ref().map(details).unwrap_or_default();
+            output
+                .show(options.output, to_table(&reply.requests) + &details, || to_value(&reply))?;
             return Ok(Exit::Ok);
         }
         Command::Create { group, seconds: duration_seconds, reason, options: _ } => {
@@ -117,7 +146,9 @@ pub(crate) async fn run(
 impl Command {
     fn options(&self) -> &Options {
         match self {
-            Self::Create { options, .. } | Self::List { options, .. } => options,
+            Self::Create { options, .. }
+            | Self::List { options, .. }
+            | Self::Show { options, .. } => options,
             Self::Approve { decision, .. } | Self::Deny(decision) | Self::Cancel(decision) => {
                 &decision.options
             }
@@ -158,6 +189,26 @@ fn to_table(requests: &[v1::AccessRequest]) -> String {
     let mut rows = vec![header.map(str::to_owned)];
     rows.extend(requests.iter().map(row));
     table::render(&rows)
+}
+
+fn details(details: &v1::AccessRequestDetails) -> String {
+    let mut rows =
+        vec![["THROUGH", "POLICY", "ACTIONS", "RESOURCES", "CONDITIONS"].map(str::to_owned)];
+    for v1::RequestedAccess { role, policy, actions, resources, has_conditions } in &details.access
+    {
+        let conditions = if *has_conditions { "yes" } else { "" };
+        let cells = [&*without_account(role), policy, actions, resources, conditions];
+        rows.push(cells.map(|cell| table::or_dash(plain(cell))));
+    }
+    let mut text = format!("\n{}", table::render(&rows));
+    if details.has_more_access {
+        text += "the group gives more than this list shows\n";
+    }
+    if !details.approvers.is_empty() {
+        let names = Vec::from_iter(details.approvers.iter().map(|arn| without_account(arn)));
+        text += &plain(&format!("\napprovers: {}\n", names.join(", ")));
+    }
+    text
 }
 
 /// Returns the expiry of a pending request, or the end that an approval gave the grant.

@@ -96,9 +96,8 @@ async fn everything(
     answers: &mut Answers,
     output: &mut Output<'_>,
 ) -> Result<Exit, Error> {
-    let mut exit = Exit::Ok;
     let mut uncovered = BTreeMap::new();
-    let (mut failures, mut told) = (Vec::new(), BTreeSet::new());
+    let (mut failures, mut blocks) = (Vec::new(), BTreeMap::<_, Vec<String>>::new());
     let mut message = message.clone();
     let mut replies = VecDeque::new();
     loop {
@@ -139,10 +138,13 @@ async fn everything(
         }
         unasked.hear(&outcome);
         uncovered.extend(uncovered_lines(&outcome));
-        if outcome.result() != WaitResult::Propagated && told.insert(render(&outcome).0) {
-            exit = conclude(&outcome, output)?;
+        if outcome.result() != WaitResult::Propagated {
+            blocks.entry(render(&outcome).0).or_default().push(outcome.node.to_string());
         }
         answers.outcomes.push(outcome);
+    }
+    for (text, writers) in &blocks {
+        output.result(&format!("{text}{}", of_writers(writers)))?;
     }
     if unasked.answered.is_empty() {
         return Err(none_answered(&failures));
@@ -158,17 +160,22 @@ async fn everything(
     }
     for why in &silent {
         output.result(&format!("not asked what it has: {why}\n"))?;
-        exit = Exit::NotPropagated;
     }
     if session.follows_roster() && !silent.is_empty() {
         output.progress("without --token, `writ wait` must reach every writer\n")?;
     }
     answers.not_asked = silent;
-    if exit == Exit::Ok {
-        output.result("propagated\n")?;
-        output.result(&uncovered.into_values().collect::<String>())?;
+    if !(blocks.is_empty() && answers.not_asked.is_empty()) {
+        return Ok(Exit::NotPropagated);
     }
-    Ok(exit)
+    output.result(&format!("propagated\n{}", String::from_iter(uncovered.into_values())))?;
+    Ok(Exit::Ok)
+}
+
+/// Returns the line that names the writers whose waits had one result.
+fn of_writers(nodes: &[String]) -> String {
+    let plural = if nodes.len() == 1 { "" } else { "s" };
+    format!("  for the writes of node{plural} {}\n", nodes.join(", "))
 }
 
 /// Waits at all addresses at once, because each may need a whole lease to fence the same node. The
@@ -411,9 +418,9 @@ mod tests {
     #[test]
     fn progress_is_not_repeated_when_only_time_passes() {
         let at = |lag, why: &str| [NodeWait { node: 3, reached: false, lag, why: why.to_owned() }];
-        let shown = at(1, "not connected since 900 ms");
-        assert!(!is_news(&at(1, "not connected since 1100 ms"), &shown));
-        assert!(is_news(&at(2, "not connected since 900 ms"), &shown));
+        let shown = at(1, "not connected for 9 s");
+        assert!(!is_news(&at(1, "not connected for 11 s"), &shown));
+        assert!(is_news(&at(2, "not connected for 9 s"), &shown));
         assert!(is_news(&at(1, "joining"), &shown));
     }
 

@@ -6,6 +6,7 @@
 //! **Must not know:** the effect of an action.
 
 pub(crate) mod build;
+pub(crate) mod choices;
 pub(crate) mod operands;
 mod outcome;
 pub(crate) mod rules;

@@ -39,8 +39,8 @@ mod uuid;
 pub use authority::{Admission, Authority, Issue};
 pub use authz::access::{
     AccessChange, CHANGES_PER_PAGE_MAX, CompareAccess, EXAMPLES_MAX, Holder, NewVersion,
-    PRINCIPALS_PER_PAGE_MAX, PolicyChange, PrincipalAccess, WhoCan, compare_access, what_can,
-    who_can, who_can_with,
+    PRINCIPALS_PER_PAGE_MAX, PolicyChange, PrincipalAccess, WhoCan, access_ends, compare_access,
+    what_can, who_can, who_can_with,
 };
 pub use authz::authorize::authorize;
 pub use authz::check::{CheckRequest, check, explain, principal_account, principal_id, verdict};

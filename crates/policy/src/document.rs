@@ -143,7 +143,12 @@ impl Document {
     /// Returns a document of the other's kind with the statements of both, for an analysis.
     pub(crate) fn with_statements_of(&self, other: &Self) -> Self {
         let statements = [self.statements(), other.statements()].concat();
-        Self { kind: other.kind, statements, block: OnceLock::new(), ..self.clone() }
+        Self { kind: other.kind, ..self.with_statements(statements) }
+    }
+
+    /// Returns the document with other statements, for an analysis.
+    pub(crate) fn with_statements(&self, statements: Vec<Statement>) -> Self {
+        Self { statements, block: OnceLock::new(), ..self.clone() }
     }
 
     /// Reads one of Writ's built-in policies.

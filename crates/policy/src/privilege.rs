@@ -116,7 +116,7 @@ impl Privilege {
     ];
 
     /// The services that have privileged actions.
-    pub(crate) const SERVICES: [&str; 4] = [kubernetes::SERVICE, "organizations", "sts", "writ"];
+    pub const SERVICES: [&str; 4] = [kubernetes::SERVICE, "organizations", "sts", "writ"];
 
     /// Returns the actions in the table, in lower case.
     pub(crate) fn actions() -> impl Iterator<Item = &'static str> {

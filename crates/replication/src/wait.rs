@@ -488,13 +488,17 @@ impl<P> Replication<P> {
         } else {
             match self.links.get(&node).and_then(|link| link.down_since_ms) {
                 Some(since) => {
-                    format!("not connected since {} ms, ", self.now_ms.saturating_sub(since))
+                    format!(
+                        "not connected for {} s, ",
+                        self.now_ms.saturating_sub(since).div_ceil(1000)
+                    )
                 }
                 None => "not connected since this node started, ".to_owned(),
             }
         };
         let joining = if joining { "joining, " } else { "" };
         let removed = if removed { "removed, " } else { "" };
-        format!("{joining}{removed}{link}{lag} transactions behind{}", self.why_unfenced(node))
+        let noun = if lag == 1 { "transaction" } else { "transactions" };
+        format!("{joining}{removed}{link}{lag} {noun} behind{}", self.why_unfenced(node))
     }
 }

@@ -17,8 +17,13 @@
       .replaceAll("+", "-").replaceAll("/", "_").replaceAll("=", "");
 
   const challenge = utf8(form.dataset.challenge);
+  const transports = (form.dataset.transports ?? "").split(" ");
   const registered = form.dataset.credentials.split(" ").filter(Boolean)
-    .map((id) => ({ type: "public-key", id: decode(id) }));
+    .map((id, at) => ({
+      type: "public-key",
+      id: decode(id),
+      transports: transports[at] ? transports[at].split(",") : undefined,
+    }));
 
   async function create() {
     const name = form.dataset.userName;
@@ -38,6 +43,7 @@
       authenticator_data: encode(response.getAuthenticatorData()),
       public_key: encode(response.getPublicKey()),
       algorithm: response.getPublicKeyAlgorithm(),
+      transports: response.getTransports?.() ?? [],
     };
   }
 

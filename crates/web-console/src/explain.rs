@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use crate::{
     Call, Failure, Parameters, Request, Response, Result,
     document::{self, highlight},
-    iam::{OWNERS, policy::default_document},
+    iam::{OWNERS, access_request, policy::default_document},
     request::{card, items, text},
 };
 
@@ -42,7 +42,9 @@ pub(crate) fn denial(request: &mut Request<'_>) -> Result {
         request.backend.call(Call::Sts { action: "DecodeAuthorizationMessage", parameters });
     let message: Value = match reply {
         Ok(reply) => serde_json::from_str(text(&reply["DecodedMessage"])).unwrap_or_default(),
-        Err(failure) if failure.status == 403 => return Ok(page.with("refusal", failure.to_json())),
+        Err(failure) if failure.status == 403 => {
+            return Ok(page.with("refusal", failure.to_json()).with("next", next_step(request)));
+        }
         Err(_) => {
             return Err(Failure::new(
                 400,
@@ -78,6 +80,17 @@ pub(crate) fn denial(request: &mut Request<'_>) -> Result {
         json!({ "principal": principal, "action": action, "resource": resource, "keys": context });
     let quotes = quotes(request, &decision, action);
     Ok(page.with("asked", asked).with("quotes", quotes).with("decision", decision))
+}
+
+/// Returns the groups that would allow the user's own denied request, and the account's help text.
+fn next_step(request: &Request<'_>) -> Value {
+    let asked = json!({ "denial": request.fields.get("message") });
+    let own = request.operation("GetOwnAccess", &asked).unwrap_or_default();
+    let is_helpful = |group: &&Value| items(&own["helpful_groups"]).contains(&group["name"]);
+    let mut groups = Vec::from_iter(items(&own["groups"]).iter().filter(is_helpful));
+    groups.sort_by_key(|group| group["is_privileged"] == true);
+    let groups = groups.into_iter().map(|it| json!([it["name"], access_request::summary(it)]));
+    json!({ "groups": groups.collect::<Value>(), "help": own["help"] })
 }
 
 /// A check by name adds the layer that allows nothing, and the conditions that would help.

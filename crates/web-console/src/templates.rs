@@ -56,6 +56,7 @@ const TEMPLATES: &[(&str, &str)] = embed! { "templates":
     "iam/policy.html",
     "iam/provider.html",
     "iam/providers.html",
+    "iam/request.html",
     "iam/request_parts.html",
     "iam/requests.html",
     "iam/role.html",

@@ -87,6 +87,25 @@ def test_an_approval_stays_within_the_approvers_permission_and_the_request(clust
     assert int(request["grant_ends_ms"]) - int(request["decided_ms"]) == 4 * 3_600_000
 
 
+def test_a_request_shows_its_access_and_its_holder_can_give_it_back(cluster, lead):
+    gil, other = (add_person(cluster, name, SELF_SERVICE) for name in ("gil", "guy"))
+    request = gil.ask(GROUP)
+    # A requester sees only the names of the policies.
+    for person, actions in (gil, "-"), (lead, "shop:Refund"):
+        shown = person.writ("request", "show", request)
+        assert re.search(f"refunds +{actions} ", shown)
+        assert re.search(r"approvers: .*user/lead", shown)
+    assert "no such request" in other.writ("request", "show", request, status=1)
+    lead.writ("request", "approve", request)
+    cluster.wait()
+    holders = cluster.writ("access", "who-can", "--action", "shop:Refund", "--resource", "*").stdout
+    assert re.search(r"user/gil .*\n  until 2\S+, when a grant ends", holders)
+    end = "grant", "end", "--user", "gil", "--group", GROUP
+    assert "iam:RemoveUserFromGroup" in other.writ(*end, status=1)
+    gil.writ(*end)
+    assert not may_refund(gil)
+
+
 def test_a_list_shows_only_the_callers_business(cluster, lead):
     bob, eve = (add_person(cluster, name, SELF_SERVICE) for name in ("bob", "eve"))
     auditor = add_person(cluster, "erin", AUDITOR)

@@ -176,6 +176,7 @@ def test_requests_and_sign_ins(writ, cluster):
     for verb, env in ("cancel", own), ("deny", None), ("approve", None):
         request = writ(*ask, env=own)["request"]["id"]
         assert writ(f"request {verb}", request, env=env)["consistency_token"]
+    assert writ("request show", request, env=own)["requests"][0]["id"] == request
     statuses = [request["status"] for request in writ("request list", env=own)["requests"]]
     assert statuses == ["approved", "denied", "cancelled"]
     link = writ("user link", "asker")

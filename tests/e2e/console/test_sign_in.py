@@ -170,6 +170,21 @@ def test_only_a_fresh_assertion_of_the_registered_passkey_signs_in(cluster, algo
     assert client.sign_in(algorithm).status_code == 303
 
 
+def test_each_registration_has_a_fresh_challenge_and_keeps_the_transports(cluster):
+    add_user(cluster, "nfc")
+    client, other = signed = Client(cluster), Client(cluster)
+    for one in signed:
+        one.sign_in("nfc")
+    pages = [one.get("mfa") for one in (client, client, other)]
+    assert len({find(page, "//@data-challenge") for page in pages}) == 3
+    key = Passkey("ES256", console(cluster, 1).removesuffix("/console/"))
+    for page, status in (pages[2], 400), (pages[0], 303):
+        response = json.loads(key.respond(page, 5)) | {"transports": ["nfc", "usb"]}
+        added = client.post("mfa/passkey", label="key", passkey=json.dumps(response))
+        assert added.status_code == status
+    assert find(Client(cluster).sign_in("nfc"), "//@data-transports") == "nfc,usb"
+
+
 def test_a_correct_password_does_not_clear_failed_second_factors(cluster):
     add_user(cluster, "max")
     add_passkey(cluster, lambda client: client.sign_in("max"))
@@ -223,9 +238,8 @@ def test_the_root_user_enrols_despite_a_namesake_and_an_abandoned_device(cluster
     client.post("root-setup", token=link.split("token=")[1], confirm=PASSWORD, **root)
     client.post("root-signin", **root)
     client.post("mfa/totp", name="root")
-    serial = find(client.post("mfa/totp", name="root"), "//button[@name='serial']/@value")
-    assert client.post("mfa/totp/cancel", serial=serial).status_code == 303
-    seed = find(client.post("mfa/totp", name="root"), "//*[@name='seed']/@value")
+    again = client.post("mfa/totp", name="root")
+    serial, seed = (find(again, f"//*[@name='{name}']/@value") for name in ("serial", "seed"))
     device = Device({"SerialNumber": serial, "Base32StringSeed": seed.encode()})
     client.post("mfa/totp/enable", serial=serial, code1=device.code(), code2=device.code())
     assert "MFA code" in client.post("root-signin", **root).text

@@ -107,7 +107,7 @@ def propagated(deployment, number):
     return deployment.client(number, prefix="/~propagated/")
 
 
-def code_of(deployment, number, call, reason="not connected since ") -> str:
+def code_of(deployment, number, call, reason="not connected ") -> str:
     """The error of a call of the propagated view, which names node 3 as the one that is missing."""
     with pytest.raises(ClientError) as refused:
         deployment.host(number).call(lambda: call(propagated(deployment, number)))

@@ -168,8 +168,16 @@ fn warn_of_gaps(mut missing: Vec<String>, output: &mut Output<'_>) -> Result<Exi
     Ok(if missing.is_empty() { Exit::Ok } else { Exit::Undecided })
 }
 
-fn holder(AccessHolder { principal, unique_id, statements, in_part }: &AccessHolder) -> String {
+fn holder(
+    AccessHolder { principal, unique_id, statements, in_part, ends_ms }: &AccessHolder,
+) -> String {
     let mut text = format!("{principal} ({unique_id})\n");
+    if let Some(ms) = ends_ms {
+        line(
+            &mut text,
+            format_args!("  until {}, when a grant ends", model::Timestamp::from_ms(*ms)),
+        );
+    }
     if *in_part {
         line(&mut text, format_args!("  for some of the requests that match"));
     }

@@ -51,6 +51,12 @@ impl TryFrom<String> for UserHeader {
     }
 }
 
+impl From<UserHeader> for String {
+    fn from(UserHeader(name): UserHeader) -> Self {
+        name
+    }
+}
+
 impl ServiceSettings {
     /// Returns the user that the proxy names.
     pub fn user<'a>(&self, request: &'a ProxiedRequest) -> Result<&'a str, Refusal> {

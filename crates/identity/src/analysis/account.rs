@@ -11,6 +11,8 @@ use super::{
 };
 use crate::{
     Identity, PRINCIPALS_PER_PAGE_MAX,
+    authz::ways_in::Opening,
+    credentials::login_profile::implied_permission,
     iam::policy::aws::AwsPolicy,
     state::{Draft, entity::Entity},
 };
@@ -31,6 +33,10 @@ pub struct Account {
     /// The entities themselves, on which the search for escalations runs commands.
     pub(super) draft: Option<Draft>,
     pub(super) usage: Option<Usage>,
+    /// The principal of each rule for visitors, with the rule's services.
+    pub(super) visitors: Vec<(Subject, Vec<String>)>,
+    /// The principals also get the permissions that their passwords imply.
+    pub(super) with_passwords: bool,
     /// The entities that remain, the next one last.
     unread: Vec<UniqueId>,
 }
@@ -69,9 +75,35 @@ impl Account {
         let mut calls = scope(identity, (id, now), &[], None);
         fix_resource_keys(&mut calls);
         let is_first = identity.organization().is_some_and(|all| all.management() == id);
-        let (principals, draft, usage) = Default::default();
-        let copy = Self { id, now, calls, is_first, principals, draft, usage, unread };
+        let (principals, draft, usage, visitors, with_passwords) = Default::default();
+        let copy = Self {
+            id,
+            now,
+            calls,
+            is_first,
+            principals,
+            draft,
+            usage,
+            visitors,
+            with_passwords,
+            unread,
+        };
         (copy.unread.len() <= PRINCIPALS_MAX).then_some(copy)
+    }
+
+    /// Adds the ways in that the node's settings open.
+    pub fn open(&mut self, identity: &Identity, openings: &[Opening]) {
+        self.visitors = visitors(identity, (self.id, self.now), openings);
+    }
+
+    /// Returns the account once the grants that end by this time are gone.
+    pub(super) fn at(&self, now: Timestamp) -> Option<Self> {
+        let mut draft = self.draft.clone()?;
+        draft.advance(now);
+        let read = |it: &Subject| Subject::read(&draft.identity, it.entity, now);
+        let principals = self.principals.iter().filter_map(read).collect();
+        let empty = Self::of(&draft.identity, (self.id, now), std::iter::empty())?;
+        Some(Self { principals, draft: Some(draft), ..empty })
     }
 
     /// Returns true until [`Self::read_page`] has read every entity.
@@ -85,7 +117,12 @@ impl Account {
         for id in self.unread.split_off(start).into_iter().rev() {
             let entity = Entity { account: self.id, id };
             self.draft.iter_mut().for_each(|draft| draft.copy(identity, [entity]));
-            if let Some(subject) = Subject::read(identity, entity, self.now) {
+            if let Some(mut subject) = Subject::read(identity, entity, self.now) {
+                let implied = self.with_passwords.then(|| implied_permission(identity, entity));
+                let later = subject.later.iter_mut().map(|(_, layers)| layers);
+                for layers in later.chain([&mut subject.layers]) {
+                    layers.identity.extend(implied.clone().flatten());
+                }
                 if let Some(usage) = &mut self.usage {
                     usage.read(identity, &subject);
                 }
@@ -93,4 +130,17 @@ impl Account {
             }
         }
     }
+}
+
+/// Returns the principal of each rule for visitors, with the rule's services.
+pub(super) fn visitors(
+    identity: &Identity,
+    asked @ (_, now): (AccountId, Timestamp),
+    openings: &[Opening],
+) -> Vec<(Subject, Vec<String>)> {
+    let read = |opening: &Opening| {
+        let caller = opening.stranger(identity, asked)?;
+        Some((Subject::of_caller(identity, &caller, now)?, opening.services.clone()))
+    };
+    openings.iter().filter_map(read).filter(|it| identity.can_act(it.0.entity)).collect()
 }

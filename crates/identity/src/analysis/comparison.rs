@@ -18,14 +18,17 @@ use policy::{
 use super::{
     federated::{self, FEDERATED},
     impact::Relabeled,
-    phases::Phases,
+    phases::{GRANT_ENDED, Phases},
     preview::{Effect, STEPS_PER_PAGE_MAX},
     probe::{BOUNDARY_KEY, limit_to},
     subject::{Subject, TAGS, caller, documents, fix_resource_keys},
 };
 use crate::{
     Identity,
-    authz::effective::{insert_groups, layers_with},
+    authz::{
+        effective::{insert_groups, layers_with},
+        privileged,
+    },
     iam::boundary,
     reports::service_access,
     state::{
@@ -246,14 +249,18 @@ impl Comparison<'_> {
                 continue;
             }
             effect.add(self.of_layers(layers, &pair), self.max, |_| {});
-            for calls in self.relabeled.iter().filter(is_read).flat_map(|it| calls_on(it, &pair)) {
-                effect.add(self.of_layers(layers, &calls), self.max, |_| {});
+            for entity in self.relabeled.iter().filter(is_read) {
+                let later = |one: &mut Difference| one.example.assumptions.push(GRANT_ENDED);
+                for calls in calls_on(entity, &pair) {
+                    let more = self.of_layers(layers, &calls);
+                    effect.add(more, self.max, if entity.is_later { later } else { |_| {} });
+                }
             }
         }
         effect
     }
 
-    fn of_layers(&self, layers: &[Layers; 2], pair: &[Requests; 2]) -> Effect {
+    pub(super) fn of_layers(&self, layers: &[Layers; 2], pair: &[Requests; 2]) -> Effect {
         if self.is_spent() {
             return Effect::undecided();
         }
@@ -362,6 +369,9 @@ fn calls_on(entity: &Relabeled, pair: &[Requests; 2]) -> Vec<[Requests; 2]> {
         }
         pair
     };
+    if entity.keys.contains(privileged::KEY) {
+        return vec![with(Texts::Exactly(privileged::GUARDED.map(str::to_owned).into()), false)];
+    }
     let bounded = entity
         .keys
         .contains(BOUNDARY_KEY)

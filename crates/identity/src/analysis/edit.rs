@@ -265,7 +265,7 @@ impl Script {
         }
         let (before, mut keys) = (draft.identity.clone(), draft.write(self.writes.clone()));
         for (index, command) in self.commands.iter().enumerate() {
-            keys.extend(draft.execute(origin, &index.to_string(), command)?);
+            keys.extend(draft.execute(origin, &index.to_string(), command)?.0);
         }
         Ok((before, keys))
     }

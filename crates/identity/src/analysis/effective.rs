@@ -14,10 +14,13 @@ use policy::{
 };
 use serde_json::json;
 
-use super::subject::{Subject, scope};
+use super::{
+    account::visitors,
+    subject::{Subject, scope},
+};
 use crate::{
     Accounts, EntityType, Error, Identity,
-    authz::{access::sample_context, check::resolve},
+    authz::{access::sample_context, check::resolve, ways_in::Opening},
     state::entity::Entity,
 };
 
@@ -33,6 +36,8 @@ pub struct EffectiveAccess {
     requests: Requests,
     /// The condition keys of each row's sample request.
     sample: Context,
+    /// The only services of a visitor.
+    services: Option<Vec<String>>,
 }
 
 /// The part of a row's actions and resources that the principal may use.
@@ -61,6 +66,7 @@ impl EffectiveAccess {
             subject: Subject::copy(identity, entity, now)?,
             requests: scope(identity, (account, now), &[], None),
             sample: Context::new(),
+            services: None,
         })
     }
 
@@ -90,6 +96,23 @@ impl EffectiveAccess {
         Ok((caller.arn(identity), Some(access)))
     }
 
+    /// Returns the access of visitors, for each rule.
+    pub fn of_visitors(
+        identity: &Identity,
+        asked: (AccountId, Timestamp),
+        openings: &[Opening],
+        given: &[(String, Vec<String>)],
+    ) -> Vec<Self> {
+        let access = |(subject, services): (Subject, Vec<String>)| {
+            let mut requests = scope(identity, asked, given, None);
+            requests.actions =
+                Texts::Matching(services.iter().map(|it| format!("{it}:*")).collect());
+            let sample = subject.keys.clone();
+            Self { can_act: true, subject, requests, sample, services: Some(services) }
+        };
+        visitors(identity, asked, openings).into_iter().map(access).collect()
+    }
+
     /// Returns each `Allow` with its service. `search` is a part of a service's name in lower case,
     /// or an action, to which the later shares are then limited.
     pub fn rows(&mut self, search: &str) -> Vec<(String, Grant)> {
@@ -98,6 +121,11 @@ impl EffectiveAccess {
             self.requests.actions = Texts::only(search);
         }
         let services = grants(&self.subject.layers, &self.sample).into_iter();
+        let services = services.flat_map(|(name, all)| {
+            let Some(own) = &self.services else { return vec![(name, all)] };
+            let own = own.iter().filter(|it| name == "*" || it.eq_ignore_ascii_case(&name));
+            own.map(|it| (it.clone(), all.clone())).collect()
+        });
         let rows =
             services.flat_map(|(name, all)| all.into_iter().map(move |it| (name.clone(), it)));
         rows.filter(|(service, grant)| match is_action {

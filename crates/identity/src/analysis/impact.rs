@@ -31,6 +31,8 @@ pub(super) struct Relabeled {
     pub(super) sides: [(Arn, Extra); 2],
     /// The resource keys that differ, in lower case.
     pub(super) keys: BTreeSet<String>,
+    /// They differ only after a grant has ended.
+    pub(super) is_later: bool,
 }
 
 /// Returns the entities of those keys that decide on access.
@@ -52,32 +54,51 @@ impl Impact {
         changed: &BTreeSet<Entity>,
     ) -> Self {
         let relabeled = Vec::from_iter(changed.iter().filter_map(|it| Relabeled::of(states, *it)));
-        let (mut owners, mut trusting) = (changed.clone(), BTreeSet::new());
+        let mut principals =
+            BTreeSet::from_iter(changed.iter().flat_map(|it| concerned(original, *it)));
+        let mut trusting = BTreeSet::new();
         if let Some(account) = relabeled.first().map(|first| first.entity.account) {
-            let own = |id| Entity { account, id };
-            let reads =
-                |document: &Document| relabeled.iter().any(|it| it.is_resource_in(document));
-            for (key, sides) in original.index().documents(&Key::account_prefix(account)) {
-                let Ok(KeyRef { id, tag, .. }) = KeyRef::from_bytes(key) else { continue };
-                let mut all = sides.iter().flatten().map(|side| &*side.document);
-                if tag != field::TRUST_POLICY.tag() {
-                    owners.extend(all.any(reads).then(|| own(id)));
-                } else if all.any(|trust| relabeled.iter().any(|it| it.is_caller_in(trust))) {
-                    trusting.insert(own(id));
-                }
-            }
-            let reads = |source: policy::Source| source.alternatives.iter().any(|it| reads(it));
-            let shared = AwsPolicy::all(original).into_iter();
-            let used = shared.filter(|it| it.is_used_in(original, account));
-            owners.extend(used.filter(|it| reads(it.source(original))).map(|it| own(it.id())));
-            if scp::levels(original, Some(account)).into_iter().flatten().flatten().any(reads) {
-                let all = Page { marker: None, max_items: 0 };
-                owners.extend(all_principals(original, account, &all).map(own));
-            }
+            let reads = |it: &Document| relabeled.iter().any(|own| own.is_resource_in(it));
+            principals.extend(readers(original, account, &reads));
+            let reads = |it: &Document| relabeled.iter().any(|own| own.is_caller_in(it));
+            trusting.extend(owners(original, account, true, &reads));
         }
-        let principals = owners.into_iter().flat_map(|it| concerned(original, it)).collect();
         Self { principals, relabeled, trusting }
     }
+}
+
+/// Returns the users and roles that have a policy which passes a test.
+pub(super) fn readers(
+    identity: &Identity,
+    account: AccountId,
+    test: &dyn Fn(&Document) -> bool,
+) -> BTreeSet<UniqueId> {
+    let passes = |source: policy::Source| source.alternatives.iter().any(|it| test(it));
+    if scp::levels(identity, Some(account)).into_iter().flatten().flatten().any(passes) {
+        return all_principals(identity, account, &Page { marker: None, max_items: 0 }).collect();
+    }
+    let used = AwsPolicy::all(identity).into_iter().filter(|it| it.is_used_in(identity, account));
+    let shared =
+        used.filter(|it| passes(it.source(identity))).map(|it| Entity { account, id: it.id() });
+    let all = owners(identity, account, false, test).into_iter().chain(shared);
+    all.flat_map(|it| concerned(identity, it)).collect()
+}
+
+/// Returns the entities with a trust policy, or with another document, that passes a test.
+fn owners(
+    identity: &Identity,
+    account: AccountId,
+    is_trust: bool,
+    test: &dyn Fn(&Document) -> bool,
+) -> Vec<Entity> {
+    let prefix = Key::account_prefix(account);
+    let passing = identity.index().documents(&prefix).filter_map(|(key, sides)| {
+        let KeyRef { id, tag, .. } = KeyRef::from_bytes(key).ok()?;
+        let mut all =
+            sides.iter().flatten().filter(|_| is_trust == (tag == field::TRUST_POLICY.tag()));
+        all.any(|side| test(&side.document)).then_some(Entity { account, id })
+    });
+    passing.collect()
 }
 
 impl Relabeled {
@@ -87,7 +108,7 @@ impl Relabeled {
         let [(_, old), (_, new)] = &sides;
         let keys = old.iter().chain(new).filter(|key| !old.contains(key) || !new.contains(key));
         let keys = keys.map(|(key, _)| fold(key)).collect();
-        (sides[0] != sides[1]).then_some(Self { entity, sides, keys })
+        (sides[0] != sides[1]).then_some(Self { entity, sides, keys, is_later: false })
     }
 
     pub(super) fn is_renamed(&self) -> bool {

@@ -15,8 +15,10 @@ mod findings;
 mod impact;
 mod phases;
 mod preview;
+mod privileges;
 mod probe;
 mod reach;
+mod redirects;
 mod sandbox;
 mod subject;
 
@@ -27,7 +29,9 @@ pub use self::{
     effective::{EffectiveAccess, Share},
     federated::FEDERATED,
     findings::{Finding, FindingKind, Findings, Severity, UNUSED_DAYS_MAX},
-    preview::{Effect, Effects, PREVIEW_ASSUMPTIONS, Preview, PrincipalEffect},
+    preview::{
+        Effect, Effects, PREVIEW_ASSUMPTIONS, Preview, PrincipalEffect, preview_assumptions,
+    },
     probe::{Gaps, Step},
     reach::{CHAIN_ROLES_MAX, Path, Paths, Reach},
     sandbox::Sandbox,

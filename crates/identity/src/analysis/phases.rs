@@ -11,7 +11,7 @@ use policy::Layers;
 use super::preview::Effect;
 use crate::authz::effective::{Applies, Grants};
 
-const GRANT_ENDED: &str = "a grant has ended";
+pub(super) const GRANT_ENDED: &str = "a grant has ended";
 
 /// Reads the layers of one side of a change.
 type Reader<'a, S> = dyn Fn(&S, &mut Grants<'_>) -> Option<Layers> + 'a;

@@ -19,6 +19,8 @@ use super::{
     edit::{Edit, Script},
     impact::{Impact, Relabeled, changed},
     phases::Phases,
+    privileges::Privileges,
+    redirects::{self, Redirect},
     subject::{Subject, scope},
 };
 use crate::{
@@ -26,6 +28,7 @@ use crate::{
     authz::{
         access::some_of,
         effective::{PolicyRef, everything, group_layers_with},
+        ways_in::{Opening, Proof, WayIn},
     },
     organizations::scp,
     state::{entity::Entity, field},
@@ -35,6 +38,11 @@ use crate::{
 pub const PREVIEW_ASSUMPTIONS: &str = "no other change races this one; no session policy changes; \
     no policy outside the account reads a changed tag or name; a user has federated sessions only \
     if it may start one or has one on record";
+
+/// Returns [`PREVIEW_ASSUMPTIONS`], and those about the ways in.
+pub fn preview_assumptions() -> String {
+    [&[PREVIEW_ASSUMPTIONS], &*WayIn::assumptions(Proof::Preview)].concat().join("; ")
+}
 
 /// A page ends with the principal that brings its steps over this.
 pub(super) const STEPS_PER_PAGE_MAX: u64 = 2 * ANALYSIS_STEPS_MAX;
@@ -49,6 +57,10 @@ pub struct Preview {
     accounts: Vec<(AccountId, [Policies; 2])>,
     relabeled: Vec<Relabeled>,
     trusting: Vec<[Subject; 2]>,
+    redirects: Vec<Redirect>,
+    /// With the states before and after.
+    privileges: Option<Box<(Privileges, [Identity; 2])>>,
+    asked: (AccountId, Timestamp),
     next: Option<String>,
 }
 
@@ -147,10 +159,23 @@ impl Preview {
     /// The error that the change itself would get from an authorized caller.
     pub fn read(
         identity: &Identity,
-        asked @ (account, now): (AccountId, Timestamp),
+        asked: (AccountId, Timestamp),
         edit: &Edit,
         given: &[(String, Vec<String>)],
         page: &Page,
+    ) -> Result<Self, Error> {
+        Self::read_with(identity, asked, (edit, given, page), &[])
+    }
+
+    /// [`Self::read`], with the ways in that the node's settings open.
+    ///
+    /// # Errors
+    /// As [`Self::read`].
+    pub fn read_with(
+        identity: &Identity,
+        asked @ (account, now): (AccountId, Timestamp),
+        (edit, given, page): (&Edit, &[(String, Vec<String>)], &Page),
+        openings: &[Opening],
     ) -> Result<Self, Error> {
         let script = Script::of(identity, asked, edit)?;
         let mut draft = script.draft(identity, asked)?;
@@ -161,10 +186,27 @@ impl Preview {
         let is_later = |id: &UniqueId| page.marker.as_deref() < Some(id.as_str());
         let (ids, next) = some_of(impact.principals.into_iter().filter(is_later), page.max_items);
         impact.principals = BTreeSet::from_iter(ids);
+        let is_named =
+            |it: &&Opening| page.marker.is_none() && it.is_in(account) && it.way.goes_by_name();
+        let openings = Vec::from_iter(openings.iter().filter(is_named));
+        let (names, named) =
+            redirects::keys(identity, [&before, &draft.identity], &changed, (account, &openings));
+        draft.copy(identity, named);
         let ids = impact.principals.iter().copied();
         draft.copy(identity, ids.map(|id| Entity { account, id }).chain(impact.trusting.clone()));
-        let states = [&script.run(&mut draft)?.0, &draft.identity];
+        let mut before = script.run(&mut draft)?.0;
+        let privileges =
+            Privileges::of(identity, [&before, &draft.identity], (account, &impact.principals));
+        if let Some(privileges) = &privileges {
+            draft.copy(identity, privileges.entities());
+            before = script.run(&mut draft)?.0;
+        }
+        let states = [&before, &draft.identity];
         let mut preview = Self { next, ..Self::between(states, asked, given, &impact) };
+        for opening in openings {
+            let read = |key| Redirect::read(states, asked, opening, key);
+            preview.redirects.extend(names.iter().filter_map(read));
+        }
         if page.marker.is_none() {
             let only = changed.first().filter(|_| changed.len() == 1);
             preview.own = only.and_then(|entity| Own::read(states, *entity, now));
@@ -175,6 +217,7 @@ impl Preview {
             let members = all.flat_map(|all| all.accounts()).filter(|id| **id != account);
             preview.accounts = members.map(|id| (*id, states.map(|it| ceiling(it, *id)))).collect();
         }
+        preview.privileges = privileges.map(|it| Box::new((it, [before, draft.identity])));
         Ok(preview)
     }
 
@@ -195,28 +238,54 @@ impl Preview {
             accounts: Vec::new(),
             relabeled: relabeled.clone(),
             trusting: trusting.iter().filter_map(role).collect(),
+            redirects: Vec::new(),
+            privileges: None,
+            asked,
             next: None,
         }
     }
 
     /// Lists up to `max` gains and `max` losses for each principal.
     pub fn answer(self, analyzer: &Analyzer, max: usize) -> Effects {
-        let Self { scope, own, principals, accounts, relabeled, trusting, next } = &self;
+        let Self {
+            scope, own, principals, accounts, trusting, next, asked: (account, now), ..
+        } = &self;
+        let (mut relabeled, mut readers, mut is_undecided) =
+            (self.relabeled.clone(), Vec::new(), false);
+        if let Some((privileges, states)) = self.privileges.as_deref() {
+            relabeled.extend(privileges.changes(states.each_ref()));
+            let all = privileges.readers.iter().filter(|_| relabeled.len() > self.relabeled.len());
+            readers.extend(all.filter_map(|it| Compared::read(states.each_ref(), *it, *now)));
+            is_undecided = privileges.is_undecided;
+        }
         let own = own.as_ref().map(|(arn, own)| PrincipalEffect {
             principal: arn.clone(),
             effect: Arc::new(own.effect(arn, analyzer, scope, max)),
         });
         let mut effects = Effects { own, principals: Vec::new(), compared: 0, next: next.clone() };
-        let comparison = Comparison { analyzer, scope, relabeled, trusting, max };
+        let comparison = Comparison { analyzer, scope, relabeled: &relabeled, trusting, max };
         for (account, sides) in accounts {
             let mut requests = scope.clone();
             requests.fixed.insert("aws:PrincipalAccount", account.to_string());
             let effect = comparison.of_policies(sides, &[requests.clone(), requests]);
             effects.push(Arn::iam(*account, "root"), Arc::new(effect));
         }
+        let moved = self.redirects.iter().flat_map(|it| it.effects(&comparison));
+        let all = is_undecided.then(|| (Arn::iam(*account, "root"), Effect::undecided()));
+        for (principal, effect) in moved.chain(all).filter(|it| !it.1.is_proved_empty()) {
+            effects.principals.push(PrincipalEffect { principal, effect: Arc::new(effect) });
+        }
         let (mut known, mut entries) = (Default::default(), 0);
+        // The next page would not know this page's changes of privilege.
+        for reader in &readers {
+            effects.push(reader.sides[0].arn.clone(), comparison.effect(reader, &mut known));
+        }
+        let readers = BTreeSet::from_iter(readers.iter().map(|it| it.sides[0].entity));
         for (index, compared) in principals.iter().enumerate() {
             let [Subject { entity, arn, .. }, _] = &compared.sides;
+            if readers.contains(entity) {
+                continue;
+            }
             entries += effects.push(arn.clone(), comparison.effect(compared, &mut known));
             let is_full = entries >= CHANGES_PER_PAGE_MAX || analyzer.steps() >= STEPS_PER_PAGE_MAX;
             if is_full && index + 1 < principals.len() {

@@ -9,12 +9,12 @@ use std::{
     sync::Arc,
 };
 
-use model::{Arn, UniqueId};
+use model::{Arn, UniqueId, fold};
 use policy::{
     Document, MatchedStatement,
     analysis::{
-        ANALYSIS_STEPS_MAX, Analyzer, Answer, Callers, Difference, Policies, Requests, Rest, Texts,
-        may_allow,
+        ANALYSIS_STEPS_MAX, Analyzer, Answer, Callers, Difference, Policies, Requests, Rest,
+        TOKEN_ACTIONS, Texts, matcher, may_allow,
     },
 };
 
@@ -24,9 +24,6 @@ use crate::authz::authorize::Extra;
 /// The most steps of all questions together.
 const STEPS_MAX: u64 = 24 * ANALYSIS_STEPS_MAX;
 pub(super) const ASSUME: &str = "sts:AssumeRole";
-/// The actions that a trust policy admits callers to.
-pub(super) const ENTRIES: [&str; 4] =
-    [ASSUME, "sts:AssumeRoleWithWebIdentity", "sts:AssumeRoleWithSAML", "sts:UseBearerToken"];
 /// The most outside callers that the search lists for one role.
 const CALLERS_MAX: usize = 20;
 pub(super) const BOUNDARY_KEY: &str = "iam:permissionsboundary";
@@ -138,11 +135,23 @@ impl<'a> Probe<'a> {
         let mut requests = subject.requests(self.analyzer, scope);
         requests.actions = Texts::only(ASSUME);
         role.limit(&mut requests);
-        self.ask(
-            subject,
-            &Policies::Assumption(subject.assumption(role.trust.as_ref()?)),
-            &requests,
-        )
+        let trust = role.trust.as_ref()?;
+        subject.over_time(|it| self.ask(it, &Policies::Assumption(it.assumption(trust)), &requests))
+    }
+
+    /// Returns a visitor's request within `scope`. `actions` is a pattern.
+    pub(super) fn visit(
+        &self,
+        (visitor, services): &(Subject, Vec<String>),
+        scope: &Requests,
+        actions: &str,
+    ) -> Option<Step> {
+        let (service, name) = actions.split_once(':').unwrap_or((actions, "*"));
+        let own = services.iter().filter(|it| matcher(&fold(service))(&fold(it)));
+        let actions = Texts::Matching(own.map(|it| format!("{it}:{name}")).collect());
+        let requests = Requests { actions, ..visitor.requests(self.analyzer, scope) };
+        let step = self.ask(visitor, &Policies::Principal(visitor.layers.clone()), &requests)?;
+        Some(Step { principal: "anyone, as a visitor without a credential".to_owned(), ..step })
     }
 
     /// Returns a call for each of these callers that a role's trust policy admits.
@@ -150,11 +159,13 @@ impl<'a> Probe<'a> {
         let Some(trust) = role.trust.as_ref().filter(|_| !self.is_spent()) else {
             return Vec::new();
         };
+        let is_token = actions == &TOKEN_ACTIONS[..1];
+        let policy = if is_token { trust.policy.for_tokens() } else { trust.policy.clone() };
         let actions = Texts::Exactly(actions.iter().map(ToString::to_string).collect());
         let mut requests = Requests { actions, callers, ..self.calls.clone() };
         role.limit(&mut requests);
         let listed = self.analyzer.differences(
-            &trust.policies(),
+            &Policies::Resource(policy),
             &Policies::nothing(),
             &requests,
             CALLERS_MAX,

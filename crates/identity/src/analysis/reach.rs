@@ -8,14 +8,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use model::{AccountId, Arn, Timestamp, UniqueId, UniqueIdKind, fold};
 use policy::{
     Layers,
-    analysis::{Analyzer, Answer, Callers, Policies, Requests, Texts},
+    analysis::{Analyzer, Answer, Callers, Policies, Requests, Texts, matcher},
     needs_resource_policy,
 };
 
 use super::{
     Account, Gaps, Step,
     federated::{self, FEDERATED},
-    probe::{ASSUME, ENTRIES, Probe, Roles},
+    probe::{ASSUME, Probe, Roles},
     subject::{Subject, scope},
 };
 use crate::{
@@ -25,7 +25,9 @@ use crate::{
         authorize::find_arn,
         effective::everything,
         node_keys::account_in,
+        privileged::derived,
         question::Ownership,
+        ways_in::WayIn,
     },
 };
 
@@ -34,12 +36,16 @@ pub const CHAIN_ROLES_MAX: usize = 6;
 /// The most chains of one principal among which the search looks for one without conditions.
 const CHAINS_TRIED_MAX: usize = 8;
 
+/// The services whose requests are calls to Writ, and no checks.
+const CALLED: [&str; 4] = ["iam", "organizations", "sts", "writ"];
+
 /// A copy of the account's roles, and of the principals of one page.
 #[derive(Debug)]
 pub struct Reach {
     /// The caller reads its pages.
     pub account: Account,
     request: Requests,
+    action: String,
     page: BTreeSet<UniqueId>,
     /// True if only a resource policy, which the question lacks, could allow the request.
     needs_resource_policy: bool,
@@ -89,11 +95,14 @@ impl Reach {
         let named = resource.parse().ok().and_then(|arn| find_arn(identity, &arn));
         let role = named.filter(|(own, _)| own.account == account);
         let role = role.map(|(own, _)| own.id).filter(|id| id.kind() == Some(UniqueIdKind::Role));
-        let role = role.zip(ENTRIES.into_iter().find(|entry| fold(entry) == fold(action)));
+        let role = role.zip(
+            WayIn::trust_actions(|_| true).into_iter().find(|entry| fold(entry) == fold(action)),
+        );
         holders.retain(|_| role.is_none());
         let holders = holders.iter().map(|holder| holder.unique_id).collect();
         let users = page.iter().copied().filter(|id| id.kind() == Some(UniqueIdKind::User));
         let ids = users.chain(identity.index().heads(account, UniqueIdKind::Role));
+        let context = &derived::with_key(identity, (account, action, resource), context);
         let mut request = scope(identity, (account, now), context, Some(resource));
         [request.actions, request.resources] = [action, resource].map(|text| {
             let is_pattern = text.contains(['*', '?']);
@@ -102,8 +111,17 @@ impl Reach {
         let is_foreign = account_in(resource).is_some_and(|owner| owner != account);
         let needs_resource_policy = ownership == Ownership::Applied
             && (is_foreign || needs_resource_policy(action, resource));
-        let account = Account::of(identity, (account, now), ids)?;
-        Some(Self { account, request, page, needs_resource_policy, role, holders })
+        let mut account = Account::of(identity, (account, now), ids)?;
+        account.with_passwords = matcher(&fold(action))("iam:changepassword");
+        Some(Self {
+            account,
+            request,
+            action: action.clone(),
+            page,
+            needs_resource_policy,
+            role,
+            holders,
+        })
     }
 
     /// Searches backwards from the roles that can make the request.
@@ -154,7 +172,10 @@ impl Reach {
                 in_part.extend(self.is_partial(analyzer, subject).then_some(unique_id));
             }
             let path = |steps| Path { principal: subject.arn.clone(), unique_id, steps };
-            found.extend(own.into_iter().chain(outside).map(path));
+            let visitors = self.account.visitors.iter().filter(|it| it.0.entity == subject.entity);
+            let visits = visitors.filter_map(|it| probe.visit(it, &self.request, &self.action));
+            let visits = visits.filter(|_| !self.needs_resource_policy).map(|step| vec![step]);
+            found.extend(own.into_iter().chain(outside).chain(visits).map(path));
         }
         Paths { found, in_part, gaps: probe.into_gaps() }
     }
@@ -168,7 +189,11 @@ impl Reach {
     ) -> Vec<Vec<Step>> {
         let (actions, rest) = match (self.role, steps) {
             (Some((id, action)), _) if id == role.entity.id => (vec![action], &[][..]),
-            (_, Some(steps)) => (ENTRIES.to_vec(), &steps[..]),
+            (_, Some(steps)) => {
+                let service = steps.first().and_then(|it| it.action.split(':').next());
+                let is_call = service.is_some_and(|it| CALLED.contains(&&*fold(it)));
+                (WayIn::trust_actions(|way| !is_call || way.runs("")), &steps[..])
+            }
             (_, None) => return Vec::new(),
         };
         let mut entries = probe.entries(role, Callers::Outside(self.account.id), &actions);
@@ -205,7 +230,8 @@ impl Reach {
         }
         let requests = subject.requests(probe.analyzer, &self.request);
         (!self.needs_resource_policy).then_some(())?;
-        probe.ask(subject, &Policies::Principal(subject.layers.clone()), &requests).or_else(|| {
+        let ask = |it: &Subject| probe.ask(it, &Policies::Principal(it.layers.clone()), &requests);
+        subject.over_time(ask).or_else(|| {
             let requests = subject.federated_requests(probe.analyzer, &self.request)?;
             let layers = federated::limited(&subject.layers);
             let mut step = probe.ask(subject, &Policies::Principal(layers), &requests)?;

@@ -4,6 +4,7 @@
 //! verdicts are those of a node that imported the same file. Nothing leaves the process.
 
 use std::{
+    cell::OnceCell,
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
 };
@@ -11,7 +12,7 @@ use std::{
 use crdt::{Dot, Hlc, NodeId};
 use model::{AccountId, Arn, Entropy, Timestamp, UniqueIdKind};
 use policy::{
-    Explanation, Layers, Request, TrustCaller, TrustGrant, Verdict,
+    Explanation, Layers, Request, Source, TrustCaller, TrustGrant, Verdict,
     analysis::{Analyzer, Assumption, Requests},
     evaluate_granted, evaluate_trust,
 };
@@ -24,7 +25,7 @@ use wire::{
 use super::{
     Gaps, Step, federated,
     probe::{ASSUME, Probe, Roles},
-    subject::{Subject, Trust, fix_resource_keys, scope},
+    subject::{Subject, Trust, documents, fix_resource_keys, scope},
 };
 use crate::{
     AccountInfo, Accounts, Ctx, Identity, KeyRing, Organization, Outcome, Principal, Reply,
@@ -32,6 +33,7 @@ use crate::{
     authz::{
         access::caller_of,
         check::{explain_own, resolve},
+        privileged::{self, derived},
         profile::Needed,
         question::Question,
     },
@@ -49,6 +51,8 @@ pub struct Sandbox {
     now: Timestamp,
     hlc: Hlc,
     roles: Vec<Subject>,
+    /// A cache of [`derived::limit`].
+    privileges: OnceCell<Option<Source>>,
 }
 
 impl Sandbox {
@@ -66,8 +70,8 @@ impl Sandbox {
         identity.set_organization(Some(Organization::new("", account, BTreeSet::from([account]))));
         let info = AccountInfo { created: now, alias: None };
         let accounts = Accounts(BTreeMap::from([(account, info)]));
-        let mut sandbox =
-            Self { identity, accounts, account, now, hlc: Hlc::default(), roles: Vec::new() };
+        let (hlc, roles, privileges) = Default::default();
+        let mut sandbox = Self { identity, accounts, account, now, hlc, roles, privileges };
         // Roles can trust each other, so each role comes again once all exist.
         let roles = entities.iter().filter(|entity| !entity.trust_policy.is_empty());
         for entity in entities.iter().chain(roles) {
@@ -154,8 +158,14 @@ impl Sandbox {
     ) -> Option<(Layers, Requests)> {
         let subject = self.subject(principal)?;
         let scope = scope(&self.identity, (self.account, self.now), given, None);
-        let requests = subject.requests(analyzer, &scope);
-        Some((subject.layers, requests))
+        let (requests, mut layers) = (subject.requests(analyzer, &scope), subject.layers);
+        if documents(&layers).any(derived::is_read_by) && scope.fixed.get(privileged::KEY).is_none()
+        {
+            let limit =
+                self.privileges.get_or_init(|| derived::limit(&self.identity, self.account));
+            limit.iter().for_each(|it| layers.boundary.get_or_insert_default().push(it.clone()));
+        }
+        Some((layers, requests))
     }
 
     /// [`Self::requests`] for the sessions that a user can start with `GetFederationToken`.

@@ -11,13 +11,14 @@ use policy::{
     analysis::{Analyzer, Answer, Assumption, Policies, Requests, ResourcePolicy, Texts},
 };
 
+use super::{Step, phases::GRANT_ENDED};
 use crate::{
     Caller, Identity,
     authz::{
         access::caller_of,
         authorize::{Extra, resource_tags},
         check::{is_derived, principal_of},
-        effective::layers,
+        effective::{Applies, layers_with, over_grant_ends},
         node_keys::{NodeKeys, RESOURCE_KEYS},
         principal::insert_principal,
         profile::KeyGroups,
@@ -46,6 +47,9 @@ pub(super) struct Subject {
     pub(super) keys: Context,
     /// It stands for one session, whose name and tags are fixed.
     pub(super) is_session: bool,
+    /// Its layers after the end of each of its grants. Only [`Self::read`] sets them.
+    pub(super) later: Vec<(Timestamp, Layers)>,
+    has_grants: bool,
     takes_session_tags: OnceCell<bool>,
 }
 
@@ -59,8 +63,14 @@ pub(super) struct Trust {
 impl Subject {
     /// Returns `None` for a principal that cannot act, such as a disabled user.
     pub(super) fn read(identity: &Identity, entity: Entity, now: Timestamp) -> Option<Self> {
-        caller(entity)?.check_can_act(identity).ok()?;
-        Self::copy(identity, entity, now)
+        let caller = caller(entity).filter(|it| it.check_can_act(identity).is_ok())?;
+        let mut subject = Self::of_caller(identity, &caller, now)?;
+        if subject.has_grants {
+            let phases = over_grant_ends(|grants| layers_with(identity, &caller, grants));
+            let later = phases.into_iter().skip(1).filter_map(|(at, it)| Some((at.max(now), it?)));
+            subject.later.extend(later);
+        }
+        Some(subject)
     }
 
     /// Copies a user or role, whether or not it can act.
@@ -71,16 +81,39 @@ impl Subject {
     pub(super) fn of_caller(identity: &Identity, caller: &Caller, now: Timestamp) -> Option<Self> {
         let (entity, mut keys) = (caller.entity()?, Context::new());
         insert_principal(&mut keys, identity, caller, now);
+        let mut has_grants = false;
+        let layers = layers_with(identity, caller, &mut |_, tenure| {
+            has_grants = true;
+            Applies::at(now, tenure)
+        })?;
         Some(Self {
             entity,
             arn: identity.face(entity).arn,
-            layers: layers(identity, caller, now)?,
+            layers,
+            later: Vec::new(),
+            has_grants,
             trust: TrustPolicy::of(identity, entity).map(|stored| Trust::new(identity, stored)),
             resource_keys: resource_keys(identity, entity),
             is_session: caller.session.is_some(),
             keys,
             takes_session_tags: OnceCell::new(),
         })
+    }
+
+    /// Returns the first step that `ask` finds, now or after a grant's end. The step names the
+    /// grants' ends that it depends on.
+    pub(super) fn over_time(&self, ask: impl Fn(&Self) -> Option<Step>) -> Option<Step> {
+        let mut later = self.later.iter().map(|(at, layers)| {
+            (at, ask(&Self { layers: layers.clone(), later: Vec::new(), ..self.clone() }))
+        });
+        let mut step = ask(self).or_else(|| {
+            let mut step = later.find_map(|(_, step)| step)?;
+            step.conditions.push(GRANT_ENDED.to_owned());
+            Some(step)
+        })?;
+        let end = later.find(|(_, step)| step.is_none());
+        step.conditions.extend(end.map(|(at, _)| format!("a grant lasts, until {at}")));
+        Some(step)
     }
 
     pub(super) fn is_role(&self) -> bool {

@@ -6,6 +6,8 @@
 //!
 //! **Must not know:** who asks.
 
+use std::collections::BTreeMap;
+
 use ::policy::{
     Layer, MatchedStatement, Verdict,
     analysis::{Analyzer, Difference, Rest},
@@ -18,8 +20,9 @@ use crate::{
     analysis::{Effects, Preview, PrincipalEffect},
     authz::{
         check::{Asked, context_of, principal_of, resolve},
-        effective::layers,
+        effective::{layers, layers_with, over_grant_ends},
         node_keys::{NodeKeys, account_in},
+        privileged::derived,
         profile::KeyGroups,
         question::{Ownership, Question},
     },
@@ -142,24 +145,55 @@ pub fn who_can_with(
     identity: &Identity,
     now: Timestamp,
     account: AccountId,
-    WhoCan { action, resource, context, page }: &WhoCan,
+    question @ WhoCan { page, .. }: &WhoCan,
     ownership: Ownership,
 ) -> Listing<Holder> {
+    let holder = holder_at(identity, account, question, ownership);
+    let holds = |principal| holder(principal, now);
+    let root = page.marker.is_none().then_some(Principal::Root);
+    let (principals, next) = some_of(all_principals(identity, account, page), page.max_items);
+    let principals = root.into_iter().chain(principals.into_iter().filter_map(principal_of));
+    let items = principals.filter_map(holds).collect();
+    Listing { items, next }
+}
+
+/// Returns the time at which a holder loses the access because a grant ends, for each that does.
+pub fn access_ends(
+    identity: &Identity,
+    (account, now): (AccountId, Timestamp),
+    (question, ownership): (&WhoCan, Ownership),
+    holders: &[Holder],
+) -> BTreeMap<UniqueId, Timestamp> {
+    let holder = holder_at(identity, account, question, ownership);
+    let end = |&Holder { unique_id, .. }: &Holder| {
+        let principal = principal_of(unique_id)?;
+        let caller = caller_of(account, principal);
+        let phases = over_grant_ends(|grants| layers_with(identity, &caller, grants).is_some());
+        let mut ends = phases.into_iter().map(|(at, _)| at).filter(|at| *at > now);
+        Some((unique_id, ends.find(|at| holder(principal, *at).is_none())?))
+    };
+    holders.iter().filter_map(end).collect()
+}
+
+/// Returns the test of one principal at one time.
+fn holder_at(
+    identity: &Identity,
+    account: AccountId,
+    WhoCan { action, resource, context, page: _ }: &WhoCan,
+    ownership: Ownership,
+) -> impl Fn(Principal, Timestamp) -> Option<Holder> {
     let owner = (ownership == Ownership::Applied).then(|| account_in(resource).unwrap_or(account));
-    let question = Question { context, owner, ..Question::new(action, resource, now) };
-    let holds = |principal: Principal| {
+    let context = derived::with_key(identity, (account, action, resource), context);
+    move |principal, now| {
+        let question =
+            Question { context: &context, owner, ..Question::new(action, resource, now) };
         let asked =
             Asked { caller: caller_of(account, principal), session: None, is_arn_contested: false };
         let decision = question.interpret(identity, &asked, |decision| decision, evaluate);
         let statements = decision.is_allowed().then_some(decision.statements)?;
         let caller = asked.caller;
         Some(Holder { arn: caller.arn(identity), unique_id: caller.unique_id(), statements })
-    };
-    let root = page.marker.is_none().then_some(Principal::Root);
-    let (principals, next) = some_of(all_principals(identity, account, page), page.max_items);
-    let principals = root.into_iter().chain(principals.into_iter().filter_map(principal_of));
-    let items = principals.filter_map(holds).collect();
-    Listing { items, next }
+    }
 }
 
 /// Tells what a principal's policies give access to, service by service.

@@ -9,7 +9,9 @@
 
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use model::{AccountId, UniqueId};
-use policy::{ContextValue, Decision, Effect, MatchedStatement, Request, SourceLabel, Verdict};
+use policy::{
+    Context, ContextValue, Decision, Effect, MatchedStatement, Request, SourceLabel, Verdict,
+};
 use serde_json::{Value, json};
 use wire::{Message, v1};
 
@@ -61,13 +63,29 @@ pub(crate) fn decode(
     if ctx.keys.is_empty() {
         return Err(Error::NoDataKey);
     }
-    let open = || {
-        let sealed = URL_SAFE_NO_PAD.decode(message).ok()?;
-        let sealed = v1::Sealed::decode(sealed.as_slice()).ok()?;
-        let plain = ctx.keys.open_token(&aad(ctx.caller.account), &sealed)?;
-        String::from_utf8(plain.expose().clone()).ok()
-    };
-    open().ok_or(Error::InvalidAuthorizationMessage)
+    open(ctx, message).ok_or(Error::InvalidAuthorizationMessage)
+}
+
+/// Returns the action, resource and keys of a message about the caller itself.
+pub(crate) fn own_request(ctx: &Ctx<'_>, message: &str) -> Option<(String, String, Context)> {
+    let message: Value = serde_json::from_str(&open(ctx, message)?).ok()?;
+    let text = |it: &'_ Value, at| Some(it.pointer(at)?.as_str()?.to_owned());
+    (text(&message, "/context/principal/id")? == ctx.caller.user_id()).then_some(())?;
+    let mut context = Context::new();
+    for condition in message.pointer("/context/conditions/items")?.as_array()? {
+        let key = text(condition, "/key")?;
+        match condition.pointer("/values/items")?.as_array()?.as_slice() {
+            [] => context.insert_unknown(&key),
+            all => context.insert_many(&key, all.iter().filter_map(|it| text(it, "/value"))),
+        }
+    }
+    Some((text(&message, "/context/action")?, text(&message, "/context/resource")?, context))
+}
+
+fn open(ctx: &Ctx<'_>, message: &str) -> Option<String> {
+    let sealed = v1::Sealed::decode(URL_SAFE_NO_PAD.decode(message).ok()?.as_slice()).ok()?;
+    let plain = ctx.keys.open_token(&aad(ctx.caller.account), &sealed)?;
+    String::from_utf8(plain.expose().clone()).ok()
 }
 
 /// The message, with as many condition keys and statements as fit; `omitted` counts those that do

@@ -219,6 +219,24 @@ pub(crate) fn layers_until(
     Some((layers?, ends.into_iter().min()))
 }
 
+/// Returns the result of `read` with all stored grants, and then after each end that it meets.
+pub(crate) fn over_grant_ends<T>(
+    mut read: impl FnMut(&mut Grants<'_>) -> T,
+) -> Vec<(Timestamp, T)> {
+    let (mut all, mut next) = (Vec::new(), Some(0));
+    while let Some(from) = next.take() {
+        let result = read(&mut |_, &v1::Tenure { ends_ms, .. }| {
+            if ends_ms <= from {
+                return Applies::Nothing;
+            }
+            next = Some(next.map_or(ends_ms, |other: u64| other.min(ends_ms)));
+            Applies::Whole
+        });
+        all.push((Timestamp::from_ms(from), result));
+    }
+    all
+}
+
 /// Returns the [`layers`] with a given rule for grants.
 pub(crate) fn layers_with(
     identity: &Identity,

@@ -16,3 +16,4 @@ pub(crate) mod profile_cache;
 pub mod question;
 mod session_keys;
 pub mod simulate;
+pub mod ways_in;

@@ -8,6 +8,8 @@
 //! so the other users cannot escalate, even together. A concurrent gain doubts a call that relied
 //! on "not privileged". The recheck reads the list of powers, so a new one needs a feature level.
 
+pub(crate) mod derived;
+
 use std::{collections::BTreeSet, sync::LazyLock};
 
 use model::{AccountId, UniqueId, UniqueIdKind, fold};
@@ -19,7 +21,7 @@ use wire::v1;
 use super::{
     access::caller_of,
     check::principal_of,
-    effective::{Applies, layers, layers_with},
+    effective::{Applies, Grants, layers, layers_with},
 };
 use crate::{
     COMMANDS, Ctx, Identity,
@@ -33,12 +35,12 @@ use crate::{
     state::{entity::Entity, field::TRUST_POLICY},
 };
 
-const KEY: &str = "writ:userisprivileged";
+pub(crate) const KEY: &str = "writ:userisprivileged";
 /// The action of a recorded decision that every policy with a power "denies". See [`exceeds`].
 pub(crate) const PROBE: &str = "unprivileged";
 const ASSUME: &str = "sts:assumerole";
 /// The actions that have the key.
-const GUARDED: [&str; 7] = [
+pub(crate) const GUARDED: [&str; 7] = [
     "iam:CreateAccessKey",
     "iam:CreateLoginProfile",
     "iam:DeactivateMFADevice",
@@ -99,7 +101,7 @@ pub(crate) fn key_for(
     if identity.feature_level() < FEATURE_LEVEL {
         return Some((KEY.to_owned(), ContextValue::Unknown));
     }
-    let reached = reached_unless_privileged(identity, entity);
+    let reached = reached_unless_privileged(identity, entity, &mut |_, _| Applies::Whole);
     let value = ContextValue::Known(vec![reached.is_none().to_string()]);
     reached.into_iter().flatten().for_each(|(it, seen)| rely_on(identity, it, seen));
     Some((KEY.to_owned(), value))
@@ -177,25 +179,40 @@ fn rely_on(identity: &Identity, entity @ Entity { account, id }: Entity, seen: S
 
 /// Returns a user and the roles that it may reach, each with its lines for [`exceeds`]. Returns
 /// `None` if the user is privileged.
-fn reached_unless_privileged(identity: &Identity, user: Entity) -> Option<Vec<(Entity, String)>> {
+fn reached_unless_privileged(
+    identity: &Identity,
+    user: Entity,
+    grants: &mut Grants<'_>,
+) -> Option<Vec<(Entity, String)>> {
     let (account, mut reached) = (user.account, Vec::new());
     let (mut open, mut seen) = (vec![user], BTreeSet::from([user]));
-    let own_account = format!("arn:aws:iam::{account}:");
     while let Some(entity) = open.pop() {
-        let caller = caller_of(account, principal_of(entity.id)?);
-        let layers = layers_with(identity, &caller, &mut |_, _| Applies::Whole)?;
-        let name = (entity == user).then(|| identity.face(user).name);
-        let patterns = role_patterns(&layers);
-        if allows(&layers).any(|statement| has_power(statement, name.as_deref()))
-            || patterns.iter().any(|pattern| !pattern.starts_with(&own_account))
-        {
-            return None;
-        }
+        let (name, patterns) = own_powers(identity, entity, grants)?;
         let roles = assumable_roles(identity, account, entity, &patterns).into_iter();
         open.extend(roles.filter(|role| seen.insert(*role)));
         reached.push((entity, [vec![name.unwrap_or_default()], patterns].concat().join("\n")));
     }
     Some(reached)
+}
+
+/// Returns a user's name, and the patterns of the roles that a user or role may assume. Returns
+/// `None` if its own policies make it privileged.
+fn own_powers(
+    identity: &Identity,
+    entity @ Entity { account, id }: Entity,
+    grants: &mut Grants<'_>,
+) -> Option<(Option<String>, Vec<String>)> {
+    let layers = layers_with(identity, &caller_of(account, principal_of(id)?), grants)?;
+    let name = (id.kind() == Some(UniqueIdKind::User)).then(|| identity.face(entity).name);
+    let (patterns, own_account) = (role_patterns(&layers), format!("arn:aws:iam::{account}:"));
+    let is_privileged = allows(&layers).any(|statement| has_power(statement, name.as_deref()))
+        || patterns.iter().any(|pattern| !pattern.starts_with(&own_account));
+    (!is_privileged).then_some((name, patterns))
+}
+
+/// Returns true if these policies make any holder privileged by themselves.
+pub(crate) fn has_powers(layers: &Layers) -> bool {
+    allows(layers).any(|statement| has_power(statement, Some("${holder}")))
 }
 
 fn has_power(statement: &Statement, user_name: Option<&str>) -> bool {

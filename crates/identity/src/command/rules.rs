@@ -5,7 +5,7 @@
 use model::UserName;
 use wire::v1::BinCause;
 
-use super::operands::Operand;
+use super::{choices::Parameters, operands::Operand};
 use crate::{Password, iam::timed::Subject, merge::missed::removal::Removal};
 
 /// The actions that the command's function demands.
@@ -103,12 +103,52 @@ pub(crate) enum Removing<P> {
     Removes(fn(&P) -> Option<Removal>),
 }
 
+/// The command's part in the search for escalations, or the reason why it has none.
+#[derive(Debug)]
+pub(crate) enum Search<P> {
+    /// The search runs it.
+    Move,
+    /// The search also takes these parameters from the policies' conditions.
+    MoveWith(&'static Parameters, fn(&mut P, &policy::Context)),
+    /// It needs the permissions of the single calls that make the same change.
+    SameAsMoves,
+    /// It only takes a credential or a way in away.
+    ClosesWay,
+    /// It uses or renews a credential that the search counts from its creation.
+    UsesCredential,
+    /// The search assumes that each caller has a second factor, or can get one.
+    SecondFactor,
+    /// It reveals no secret.
+    RevealsNothing,
+    /// No IAM call accepts this kind of credential.
+    OtherCredential,
+    /// It changes only the duration of access that exists.
+    OnlyDuration,
+    /// Only a node makes this call.
+    OnlyNodes,
+    /// Only its service can assume such a role, and no call changes its trust policy.
+    OnlyServices,
+    /// No policy decision reads the value.
+    Unread,
+    /// The search misses its paths, which lead through a second account.
+    MissesAccount,
+    /// The search misses its paths, which also need a token or the address of a trusted issuer.
+    MissesIssuer,
+    /// The search misses policies that select instance profiles or SAML providers by their tags.
+    MissesTags,
+    /// The search misses a creation for which it frees the one name or the last place.
+    MissesRoom,
+    /// The search misses policies that allow its single calls for a template alone.
+    MissesTemplate,
+}
+
 /// The answers that read a command's parameters.
 pub(super) struct Readers<P>(
     pub(super) Secret<P>,
     pub(super) Link<P>,
     pub(super) Operands<P>,
     pub(super) Removing<P>,
+    pub(super) Search<P>,
 );
 
 /// The answers of one row that hold for all parameters.
@@ -123,6 +163,10 @@ pub struct CommandRules {
     pub guesses_password: bool,
     /// True if it tries an MFA code.
     pub guesses_code: bool,
+    /// True if the search for escalations runs it.
+    pub is_move: bool,
+    pub(crate) parameters: Option<&'static Parameters>,
+    pub(crate) has_link: bool,
     pub(crate) demands: Demands,
     pub(crate) power: Power,
     pub(crate) values: Values,
@@ -137,7 +181,7 @@ impl CommandRules {
     pub(super) const fn new<P>(
         name: &'static str,
         (demands, power, effect, values, bin): (Demands, Power, Effect, Values, Bin),
-        Readers(secret, link, operands, _): &Readers<P>,
+        Readers(secret, link, operands, _, search): &Readers<P>,
     ) -> Self {
         assert!(
             !matches!(demands, Demands::Others) || matches!(power, Power::NoPower),
@@ -150,6 +194,9 @@ impl CommandRules {
             effect,
             values,
             bin,
+            is_move: matches!(search, Search::Move | Search::MoveWith(..)),
+            parameters: if let Search::MoveWith(it, _) = search { Some(*it) } else { None },
+            has_link: !matches!(link, Link::NoLink),
             has_preview: !matches!(operands, Operands::NoPreview),
             previews_links: matches!(operands, Operands::PreviewWithLinks(_)),
             guesses_password: matches!(secret, Secret::OwnPasswords(_)),
@@ -179,7 +226,8 @@ impl CommandRules {
 macro_rules! commands {
     ($(
         $name:ident($parameters:ty) => $run:path, $demands:expr, $power:expr, $effect:expr,
-        $values:expr, $bin:expr, $secret:expr, $link:expr, $operands:expr, $removal:expr;
+        $values:expr, $bin:expr, $secret:expr, $link:expr, $operands:expr, $removal:expr,
+        $search:expr;
     )*) => {
         /// A writing action of IAM, one of STS that uses up a code, or one of Writ's own.
         #[derive(Clone, Debug, PartialEq, Eq)]
@@ -199,7 +247,7 @@ macro_rules! commands {
                 use super::super::*;
 
                 pub(in super::super) const READERS: Readers<$parameters> =
-                    Readers($secret, $link, $operands, $removal);
+                    Readers($secret, $link, $operands, $removal, $search);
                 pub(in super::super) static RULES: CommandRules = CommandRules::new(
                     stringify!($name), ($demands, $power, $effect, $values, $bin), &READERS,
                 );
@@ -251,6 +299,15 @@ macro_rules! commands {
                     Self::$name(it) => match row::$name::READERS.2 {
                         NoPreview => None,
                         Preview(read) | PreviewWithLinks(read) => Some(read(it)),
+                    },
+                )*}
+            }
+
+            /// Sets the [`CommandRules::parameters`] to the values of their condition keys.
+            pub(crate) fn choose(&mut self, keys: &policy::Context) {
+                match self {$(
+                    Self::$name(it) => if let MoveWith(_, set) = row::$name::READERS.4 {
+                        set(it, keys);
                     },
                 )*}
             }

@@ -4,14 +4,19 @@
 //! sign-in, so no policy can prevent it. Its session can do nothing else, and ends once the user
 //! has a device.
 
-use model::{AccountId, Arn, Key, KeyRef, UniqueId};
+use model::{AccountId, Arn, Key, KeyRef, UniqueId, UniqueIdKind};
 use wire::v1;
 
 use crate::{
     Caller, Ctx, Error, Identity, Outcome, Reply,
     authz::authorize::{Extra, demand},
+    credentials::mfa_device,
     merge::{footprint, marker::Marker},
-    state::{Writes, entity::Entity, field::ACCOUNT_PROPERTY},
+    state::{
+        Writes,
+        entity::Entity,
+        field::{ACCOUNT_PROPERTY, NAME},
+    },
 };
 
 /// The qualifier of the slot. IAM's calls on account properties neither show nor set it.
@@ -51,6 +56,16 @@ pub(crate) fn is_optional(identity: &Identity, account: AccountId) -> bool {
     let is_optional = !identity.read_of(&ACCOUNT_PROPERTY, root, PROPERTY).is_possible();
     footprint::depend_on(Marker::OptionalMfa(account).id().filter(|_| is_optional));
     is_optional
+}
+
+/// Returns the serial number of a device that the caller has created and never enabled.
+pub fn abandoned_device(identity: &Identity, caller: &Caller, name: &str) -> Option<Arn> {
+    let device = identity.find(caller.account, UniqueIdKind::MfaDevice, name)?;
+    let [creation] = identity.slot(&NAME.key(device.account, device.id)) else { return None };
+    let is_own = creation.meta.call.author.principal == caller.author().principal;
+    let is_unused = mfa_device::owners(identity, device).is_empty()
+        && mfa_device::counter(identity, device).enabled_ms == 0;
+    (is_own && is_unused).then(|| identity.face(device).arn)
 }
 
 pub(crate) fn is_slot(key: &[u8]) -> bool {

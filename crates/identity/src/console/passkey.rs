@@ -3,12 +3,13 @@
 //! **Invariants.** A passkey uses the fields of an MFA device, so the same quota, conflict rules
 //! and revocation apply. It is enabled at creation, and deactivating it deletes it.
 
-use model::{UniqueId, UniqueIdKind, UserName};
-use wire::v1;
+use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
+use model::{Entropy, Timestamp, UniqueId, UniqueIdKind, UserName};
+use wire::{Message as _, v1};
 
 use super::refusal;
 use crate::{
-    Caller, Ctx, Error, Identity, Outcome, Quota, Reply,
+    Caller, Ctx, Error, Identity, KeyRing, Outcome, Quota, Reply,
     credentials::{mfa_device, user_credential},
     state::{
         Writes,
@@ -19,6 +20,10 @@ use crate::{
 
 /// The path in a passkey's serial number.
 pub const PATH: &str = "/passkey/";
+
+/// The level from which a node stores a passkey's transports.
+const TRANSPORTS_LEVEL: u32 = 5;
+const CHALLENGE_VALID_MS: u64 = 15 * 60_000;
 
 /// A usable passkey.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -61,6 +66,31 @@ pub fn usable(identity: &Identity, caller: &Caller) -> Vec<Passkey> {
         .collect()
 }
 
+/// Returns a new challenge for one registration in a console session.
+pub fn challenge(
+    session_id: &str,
+    (now, entropy, keys): (Timestamp, &Entropy, &KeyRing),
+) -> Option<String> {
+    let ends = now.plus_ms(CHALLENGE_VALID_MS).ms().to_be_bytes();
+    let sealed =
+        keys.seal_token(&challenge_aad(session_id), &ends, entropy, "passkey-challenge")?;
+    Some(URL_SAFE_NO_PAD.encode(sealed.encode_to_vec()))
+}
+
+/// Returns true for a [`challenge`] of this session that has not expired.
+pub fn is_challenge(text: &str, session_id: &str, (now, keys): (Timestamp, &KeyRing)) -> bool {
+    let ends = || {
+        let sealed = v1::Sealed::decode(URL_SAFE_NO_PAD.decode(text).ok()?.as_slice()).ok()?;
+        let plain = keys.open_token(&challenge_aad(session_id), &sealed)?;
+        Some(u64::from_be_bytes(*plain.expose().first_chunk()?))
+    };
+    ends().is_some_and(|ends| now.ms() < ends)
+}
+
+fn challenge_aad(session_id: &str) -> String {
+    format!("{session_id}|passkey-challenge")
+}
+
 pub(crate) fn is_passkey(identity: &Identity, device: Entity) -> bool {
     identity.read(&MFA_SEED, device).may().any(|side| side.passkey.is_some())
 }
@@ -90,7 +120,9 @@ pub(crate) fn register(
     let name = format!("{label}-{}", ctx.entropy.text("passkey-name", UniqueId::BASE32, 12));
     let mut writes = Writes::new(owner.account);
     entity::create(&mut writes, id, ctx.now, &name, PATH);
-    writes.put(&MFA_SEED, id, &v1::MfaSeed { seed: None, passkey: Some(credential.clone()) });
+    let mut credential = credential.clone();
+    credential.transports.retain(|_| identity.feature_level() >= TRANSPORTS_LEVEL);
+    writes.put(&MFA_SEED, id, &v1::MfaSeed { seed: None, passkey: Some(credential) });
     writes.put(&MFA_OWNER, id, &v1::Text { text: owner.id.to_string() });
     let (last_step, enabled_ms) = (u64::from(*sign_count), ctx.now.ms());
     writes.put(&MFA_COUNTER, id, &v1::MfaCounter { last_step, drift: 0, enabled_ms });

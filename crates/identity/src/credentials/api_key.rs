@@ -17,7 +17,10 @@ use super::{
 };
 use crate::{
     Caller, Ctx, EntityType, Error, Identity, Outcome, Principal, Reply, ValidCaller,
-    authz::authorize::{Extra, demand_on_any},
+    authz::{
+        authorize::{Extra, demand_on_any},
+        ways_in::WayIn,
+    },
     merge::conflict,
     state::{
         entity::Entity,
@@ -85,7 +88,7 @@ impl PresentedKey {
 
 /// Returns true if the caller's credential is an active API key that was created for operations.
 pub fn is_for_operations(identity: &Identity, caller: &Caller) -> bool {
-    of_caller(identity, caller).is_some_and(|record| record.service == OPERATIONS_SERVICE)
+    WayIn::of(identity, caller) == WayIn::OperationsKey
 }
 
 /// Returns true if a value of the slot `key` is the record of an API key for operations.

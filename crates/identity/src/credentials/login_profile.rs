@@ -8,6 +8,8 @@
 //!
 //! **Must not know:** how a password is hashed, how a user signs in.
 
+use std::sync::{Arc, LazyLock};
+
 use model::{Timestamp, UniqueId, UniqueIdKind, UserName};
 use policy::{Layer, Verdict};
 use wire::v1;
@@ -365,6 +367,24 @@ pub(crate) fn change_password(
     };
     put(&mut writes, identity, user, &after);
     Ok(Outcome::written(writes, Reply::Done))
+}
+
+/// Returns a policy that stands for a user's right to change its password without an `Allow`.
+pub(crate) fn implied_permission(identity: &Identity, user: Entity) -> Option<policy::Source> {
+    static OWN: LazyLock<Arc<policy::Document>> = LazyLock::new(|| {
+        let text = r#"{"Version": "2012-10-17", "Statement": {"Effect": "Allow",
+            "Action": "iam:ChangePassword", "Resource": ["arn:aws:iam::*:user/${aws:username}",
+            "arn:aws:iam::*:user/*/${aws:username}"]}}"#;
+        policy::Document::parse_aws_managed(text).expect("the text is valid").into()
+    });
+    let is_due = identity.read(&LOGIN_PROFILE, user).must()?.allows_reset;
+    let name = if is_due { "the required reset" } else { "the password policy" }.to_owned();
+    let (label, alternatives) = (policy::SourceLabel::Input { name }, vec![OWN.clone()]);
+    (is_due || Rules::of(identity, user.account).let_users_change()).then_some(policy::Source {
+        label,
+        certain: true,
+        alternatives,
+    })
 }
 
 /// Lets a user change its own password: if its policies allow that, or if they do not deny it and

@@ -66,7 +66,24 @@ pub(crate) fn has_key_at_end(identity: &Identity, user: Entity, key: &UserKey) -
     texts.into_iter().any(|text| model::fold(&text).ends_with(&model::fold(wanted)))
 }
 
-fn indexed(identity: &Identity, account: AccountId, key: &UserKey) -> impl Iterator<Item = Entity> {
+/// Returns each name and id by which another system may know a user.
+pub(crate) fn keys_of(identity: &Identity, user: Entity) -> Vec<UserKey> {
+    let own = identity.read(&NAME, user);
+    let names = own.may().map(|it| it.text.clone()).chain(Identifier::Name.texts(identity, user));
+    let ids = Identifier::ExternalId.texts(identity, user).into_iter().filter(|it| !it.is_empty());
+    names
+        .filter(|it| !it.is_empty())
+        .map(UserKey::Name)
+        .chain(ids.map(UserKey::ExternalId))
+        .collect()
+}
+
+/// Returns the users that may have this key.
+pub(crate) fn indexed(
+    identity: &Identity,
+    account: AccountId,
+    key: &UserKey,
+) -> impl Iterator<Item = Entity> {
     let index = identity.index();
     let named = |name: String| index.named(&NameKey::new(account, UniqueIdKind::User, &name));
     let mut ids: Vec<_> = match key {

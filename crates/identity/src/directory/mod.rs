@@ -17,7 +17,7 @@ pub(crate) mod released;
 
 pub use belongings::belongings;
 pub use lookup::{UserKey, arn_by_name, find_user, user_arn};
-pub(crate) use lookup::{has_key_at_end, may_name_user};
+pub(crate) use lookup::{has_key_at_end, indexed, keys_of, may_name_user};
 use model::{Key, UniqueId, UniqueIdKind};
 pub use names::{group_name, iam_name};
 pub use profile::ProfileChange;

@@ -31,4 +31,6 @@ pub enum SelfServiceFault {
     LongerThanAsked(u64),
     #[error("the requester has lost the permission to ask for this group; deny the request")]
     NotEligible,
+    #[error("the help text must be one line of at most 256 characters")]
+    HelpText,
 }

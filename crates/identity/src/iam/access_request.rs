@@ -4,6 +4,7 @@
 //! approver. A concurrent denial or cancellation doubts it, and so does the requester's disabling,
 //! new password or loss of the permission to ask.
 
+mod details;
 mod stored;
 
 use std::collections::BTreeMap;
@@ -11,17 +12,18 @@ use std::collections::BTreeMap;
 use model::{AccountId, GroupName, UniqueId};
 use wire::{Message, v1};
 
+pub use self::details::details;
 use self::stored::{APPROVED, CANCELLED, DENIED, PENDING, Request};
 use super::{
     group::{self, Membership},
-    timed::{Grant, GrantDuration, GrantFault, Reason, Subject, Term, duration_key, term},
+    timed::{Grant, GrantDuration, GrantFault, Link, Reason, Subject, Term, duration_key, term},
 };
 use crate::{
     Authority, Command, Ctx, EntityType, Error, Identity, Outcome, Principal, Reply,
     SelfServiceFault as Fault,
     authority::federated_names,
     authz::authorize::{
-        Extra, check_credential, demand, demand_entity, demand_granted, demand_named,
+        Extra, check_credential, decide, demand, demand_entity, demand_granted, demand_named,
     },
     console::refusal,
     merge::{
@@ -240,6 +242,28 @@ pub(crate) fn cancel(
     request.close(identity, ctx, CANCELLED, decision)?;
     request.shown.is_own = true;
     save(identity, ctx, request, (|it| Fact::Claims(it), REQUEST), Writes::new(ctx.caller.account))
+}
+
+/// Lets a user end the grant that its own request gave it, unless a policy denies the removal.
+/// Another grant could carry a `Deny` that the user must not shed.
+pub(super) fn permit_return(
+    identity: &Identity,
+    ctx: &Ctx<'_>,
+    edge: &Membership,
+) -> Option<(Link, Writes)> {
+    let user = requester(ctx).filter(|it| identity.face(*it).name == edge.user.as_str())?;
+    let own = identity.may_find(user.account, &edge.user).ok().filter(|it| *it == user);
+    let pair = (own?, identity.may_find(user.account, &edge.group).ok()?);
+    let request = without_copying(|| {
+        let all = stored::all(identity, ctx).into_iter().filter(|it| (it.user, it.group) == pair);
+        let mut all = all.map(|it| it.current(identity));
+        all.find(|it| it.shown.status == APPROVED && it.shown.grant_ends_ms > 0)
+    })?;
+    let removal =
+        decide(identity, ctx, "iam:RemoveUserFromGroup", &request.shown.group, &duration_key(0));
+    let is_denied = matches!(removal.verdict, policy::Verdict::ExplicitDeny { .. });
+    (!is_denied && demand_own(identity, ctx, &request).is_ok())
+        .then(|| group::removal(identity, pair.0, pair.1))
 }
 
 /// Returns the caller's user. A federated user's token stands for another person.

@@ -7,21 +7,27 @@
 
 use std::collections::BTreeSet;
 
-use model::UniqueId;
+use model::{AccountId, Key, KeyRef, UniqueId};
 use policy::ContextValue;
 use thiserror::Error as ThisError;
 use wire::{Message, v1};
 
 use crate::{
-    Command, Ctx, Error, Identity, Outcome, Reply,
+    Command, Ctx, Error, Identity, Outcome, Reply, SelfServiceFault,
     authz::authorize::demand,
     console::enrolment,
+    iam::timed::Reason,
     state::{Writes, entity::Entity, field::ACCOUNT_PROPERTY},
 };
 
 /// What can be set: whether consoles may make a role with `AcquireRole` for whoever needs one
 /// there. It is `true` or `false`, and `false` if nobody set it.
 const ROLE_MANAGER: &str = "RoleManager/Enabled";
+
+/// A line for the sign-in pages that names the people to ask. The value `-` removes it.
+const HELP: &str = "SignIn/Help";
+/// The level from which a node stores [`HELP`].
+pub(crate) const HELP_LEVEL: u32 = 5;
 
 /// AWS: `GetAccountProperties`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -93,7 +99,19 @@ pub(crate) fn get(
     demand_of(identity, ctx, "iam:GetAccountProperties", [ROLE_MANAGER].into_iter())?;
     let read = identity.read_of(&ACCOUNT_PROPERTY, root(ctx), ROLE_MANAGER);
     let value = read.must().map_or("false", |text| text.text.as_str());
-    Ok(vec![(ROLE_MANAGER.to_owned(), value.to_owned())])
+    let help = help(identity, ctx.caller.account).map(|text| (HELP.to_owned(), text));
+    Ok([(ROLE_MANAGER.to_owned(), value.to_owned())].into_iter().chain(help).collect())
+}
+
+/// Returns the account's line for the sign-in pages, which anyone may read.
+pub fn help(identity: &Identity, account: AccountId) -> Option<String> {
+    let root = Entity { account, id: UniqueId::root(account) };
+    Some(identity.read_of(&ACCOUNT_PROPERTY, root, HELP).must()?.text.clone())
+}
+
+pub(crate) fn is_help_slot(key: &[u8]) -> bool {
+    Key::tag_of(key) == Some(ACCOUNT_PROPERTY.tag())
+        && KeyRef::from_bytes(key).is_ok_and(|key| key.qualifier == HELP)
 }
 
 pub(crate) fn put(
@@ -109,7 +127,14 @@ pub(crate) fn put(
     let Entity { account, id } = root(ctx);
     let mut writes = Writes::new(account);
     for (key, value) in properties {
-        check(key, value).map_err(Error::AccountProperty)?;
+        if key != HELP {
+            check(key, value).map_err(Error::AccountProperty)?;
+        } else if value == "-" {
+            writes.remove_of(&ACCOUNT_PROPERTY, id, key);
+            continue;
+        } else if value.parse::<Reason>().is_err() {
+            return Err(SelfServiceFault::HelpText.into());
+        }
         writes.put_of(&ACCOUNT_PROPERTY, id, key, &v1::Text { text: value.clone() });
     }
     Ok(Outcome::written(writes, Reply::Done))
@@ -134,7 +159,10 @@ pub(crate) fn call(key: &str, value: Option<&[u8]>) -> Option<Command> {
     if key == enrolment::PROPERTY {
         return Some(Command::SetMfaRequirement(value.is_some()));
     }
-    let value = v1::Text::decode(value?).ok()?.text;
+    let value = match value {
+        None if key == HELP => "-".to_owned(),
+        _ => v1::Text::decode(value?).ok()?.text,
+    };
     let properties = vec![(key.to_owned(), value)];
     Some(Command::PutAccountProperties(PutProperties { properties }))
 }

@@ -297,10 +297,14 @@ pub(super) fn permit_removal(
     let account = ctx.caller.account;
     demand_named(identity, ctx, "iam:RemoveUserFromGroup", group, keys)?;
     let group = identity.may_find(account, group)?;
-    let user = identity.may_find(account, user)?;
-    let mut writes = Writes::new(account);
+    Ok(removal(identity, identity.may_find(account, user)?, group))
+}
+
+/// Returns the slot of a membership, and the other writes of its removal.
+pub(super) fn removal(identity: &Identity, user: Entity, group: Entity) -> (Link, Writes) {
+    let mut writes = Writes::new(user.account);
     mark_grant_change(&mut writes, identity, link(user, group));
-    Ok((link(user, group), writes))
+    (link(user, group), writes)
 }
 
 /// Returns the slot of a membership.

@@ -7,6 +7,7 @@ pub mod attachment;
 pub mod boundary;
 pub mod context_provider;
 pub mod group;
+mod group_access;
 pub mod inline;
 pub mod instance_profile;
 pub mod oidc_provider;

@@ -1,16 +1,19 @@
 //! Describes the caller's own access. It names policies, but quotes none.
 
 use model::{Timestamp, UniqueIdKind};
+use policy::{Layers, Request, evaluate};
 use wire::v1;
 
 use super::{
     access_request::{REQUEST, is_permanent_member, requester},
-    boundary, group,
+    account_property, boundary, group,
+    group_access::GroupAccess,
     timed::{self, Link, duration_key},
 };
 use crate::{
     Ctx, Error, Identity,
     authz::{
+        authorization_message,
         authorize::{Extra, demand, demand_entity},
         effective::{PolicyRef, layers},
         privileged::{assumable_roles, role_patterns},
@@ -25,12 +28,22 @@ use crate::{
 
 /// The most roles that one call tries to assume.
 const ROLES_MAX: usize = 1_000;
+/// The most groups that one call describes.
+const GROUPS_MAX: usize = 200;
 
 /// Returns the caller's groups, policies, roles and sign-ins.
 ///
 /// # Errors
 /// When the caller lacks `writ:GetOwnAccess`.
 pub fn get(identity: &Identity, ctx: &Ctx<'_>) -> Result<v1::OwnAccess, Error> {
+    get_for(identity, ctx, "")
+}
+
+/// [`get`], with the groups that would allow the request in an encoded authorization message.
+///
+/// # Errors
+/// As [`get`].
+pub fn get_for(identity: &Identity, ctx: &Ctx<'_>, denial: &str) -> Result<v1::OwnAccess, Error> {
     demand(identity, ctx, "writ:GetOwnAccess", "*", &Extra::new())?;
     let own = Entity { account: ctx.caller.account, id: ctx.caller.unique_id() };
     let mut groups = group::groups(identity, own);
@@ -44,13 +57,20 @@ pub fn get(identity: &Identity, ctx: &Ctx<'_>) -> Result<v1::OwnAccess, Error> {
     let tried = candidates.by_ref().take(ROLES_MAX);
     let mut roles = Vec::from_iter(tried.filter_map(|role| arn_if_assumable(identity, ctx, role)));
     roles.sort();
+    let requestable = requestable_groups(identity, ctx);
+    let described = requestable.iter().take(GROUPS_MAX);
+    let described =
+        Vec::from_iter(described.map(|it| GroupAccess::of(identity, own, *it, ctx.now)));
     Ok(v1::OwnAccess {
         principal: ctx.caller.arn(identity).to_string(),
         sources: holders.flat_map(|holder| sources(identity, holder, ctx.now)).collect(),
         boundary: boundary::shown(identity, own).unwrap_or_default(),
         roles,
         has_more_roles: candidates.next().is_some(),
-        requestable_groups: requestable_groups(identity, ctx),
+        requestable_groups: requestable.iter().map(|it| identity.face(*it).name).collect(),
+        groups: described.iter().map(|it| it.summary(identity)).collect(),
+        helpful_groups: helpful_groups(identity, ctx, denial, &described).unwrap_or_default(),
+        help: account_property::help(identity, own.account).unwrap_or_default(),
         sign_ins: history::of(identity, own),
     })
 }
@@ -97,7 +117,28 @@ fn arn_if_assumable(identity: &Identity, ctx: &Ctx<'_>, role: Entity) -> Option<
     matches!(sts::assume_role(identity, ctx, &call), Ok(_) | Err(Error::NoDataKey)).then_some(arn)
 }
 
-fn requestable_groups(identity: &Identity, ctx: &Ctx<'_>) -> Vec<String> {
+/// Returns the groups that would allow one of the caller's own denied requests.
+fn helpful_groups(
+    identity: &Identity,
+    ctx: &Ctx<'_>,
+    denial: &str,
+    groups: &[GroupAccess],
+) -> Option<Vec<String>> {
+    let (action, resource, context) = authorization_message::own_request(ctx, denial)?;
+    let request = Request { action: &action, resource: &resource, context: &context };
+    let own = layers(identity, ctx.caller, ctx.now)?;
+    let helps = |access: &GroupAccess| {
+        let [(group, added), roles @ ..] = access.holders.as_slice() else { return None };
+        let member = Layers { identity: [&*own.identity, &added.identity].concat(), ..own.clone() };
+        let mut all = [&member].into_iter().chain(roles.iter().map(|(_, layers)| layers));
+        all.any(|it| evaluate(it, &request).is_allowed()).then(|| identity.face(*group).name)
+    };
+    // The caller may have got the access since.
+    (!evaluate(&own, &request).is_allowed()).then(|| groups.iter().filter_map(helps).collect())
+}
+
+/// Returns them by name.
+fn requestable_groups(identity: &Identity, ctx: &Ctx<'_>) -> Vec<Entity> {
     let Some(user) = requester(ctx) else { return Vec::new() };
     let all = identity.index().heads(user.account, UniqueIdKind::Group);
     let open = all.map(|id| Entity { id, ..user }).filter(|&group| {
@@ -105,7 +146,7 @@ fn requestable_groups(identity: &Identity, ctx: &Ctx<'_>) -> Vec<String> {
             && !is_permanent_member(identity, user, group)
             && demand_entity(identity, ctx, REQUEST, group, duration_key(1)).is_ok()
     });
-    let mut names = Vec::from_iter(open.map(|group| identity.face(group).name));
-    names.sort();
-    names
+    let mut groups = Vec::from_iter(open);
+    groups.sort_by_cached_key(|group| identity.face(*group).name);
+    groups
 }

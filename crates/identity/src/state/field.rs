@@ -83,6 +83,9 @@ impl Features {
         if user_status::is_directory_slot(key) {
             return user_status::BY_DIRECTORY_LEVEL;
         }
+        if crate::iam::account_property::is_help_slot(key) {
+            return crate::iam::account_property::HELP_LEVEL;
+        }
         if enrolment::is_slot(key) {
             return SELF_SERVICE_LEVEL;
         }

@@ -4,10 +4,13 @@
 //! failure prints its seed, and the calls that built the account.
 
 mod authorizer;
+mod cases;
 mod coverage;
+mod doors;
 mod escalations;
 mod gains;
 pub(crate) mod grammar;
+mod lists;
 mod previews;
 mod sequences;
 mod store;

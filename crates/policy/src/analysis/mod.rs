@@ -30,6 +30,7 @@ mod example;
 mod hints;
 mod question;
 mod solve;
+mod tokens;
 mod wording;
 
 use std::{
@@ -44,6 +45,7 @@ pub use self::{
     answer::{Answer, Difference, Differences, Example, Rest, Undecided},
     hints::matcher,
     question::{Assumption, Callers, Naming, Policies, Requests, ResourcePolicy, Texts},
+    tokens::TOKEN_ACTIONS,
 };
 use self::{
     encode::{ACTION, Encoder},
@@ -112,11 +114,16 @@ impl Analyzer {
 
     /// Is there a request that `new` allows and `old` does not?
     pub fn allows_more(&self, new: &Policies, old: &Policies, requests: &Requests) -> Answer {
-        self.ask(new, old, [requests; 2], |comparison| match comparison.next(Literal::TRUE) {
+        let first = |comparison: &mut Comparison<'_>| match comparison.next(Literal::TRUE) {
             Ok(Some(found)) => Answer::Yes(Box::new(found.difference)),
             Ok(None) => Answer::No,
             Err(cause) => Answer::Undecided(cause),
-        })
+        };
+        let answer = self.ask(new, old, [requests; 2], first);
+        match tokens::question([new, old], [requests; 2]).filter(|_| answer == Answer::No) {
+            Some(([new, old], requests)) => self.ask(&new, &old, requests.each_ref(), first),
+            None => answer,
+        }
     }
 
     /// Lists up to `max` kinds of request that `new` allows and `old` does not. Each statement that
@@ -139,7 +146,14 @@ impl Analyzer {
         requests: [&Requests; 2],
         max: usize,
     ) -> Differences {
-        self.ask(new, old, requests, |comparison| comparison.list(max))
+        let list = |comparison: &mut Comparison<'_>| comparison.list(max);
+        let mut all = self.ask(new, old, requests, list);
+        if let Some(([new, old], requests)) = tokens::question([new, old], requests)
+            && !all.found.iter().any(tokens::is_of_token)
+        {
+            all.append(self.ask(&new, &old, requests.each_ref(), list), max);
+        }
+        all
     }
 
     /// Lists the ways in which a principal can gain access when one of its policies changes: the

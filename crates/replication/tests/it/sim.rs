@@ -107,5 +107,5 @@ fn a_cut_off_node_is_missing_by_name_when_the_deadline_passes() {
     };
     let [node] = missing.as_slice() else { panic!("{missing:?}") };
     assert_eq!((node.node.0, node.lag), (3, 1));
-    assert!(node.why.starts_with("not connected since "), "{}", node.why);
+    assert!(node.why.starts_with("not connected "), "{}", node.why);
 }

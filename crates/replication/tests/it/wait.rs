@@ -379,7 +379,7 @@ mod tests {
         let effects = machine.tick(9);
         let Some(Outcome::TimedOut { missing }) = outcome(&effects) else { panic!("{effects:?}") };
         let whys: Vec<_> = missing.iter().map(|node| node.why.as_str()).collect();
-        let since = "not connected since this node started, 1 transactions behind";
+        let since = "not connected since this node started, 1 transaction behind";
         assert_eq!(
             whys,
             [format!("of region `us`, {since}"), format!("of region `ap`, joining, {since}")]

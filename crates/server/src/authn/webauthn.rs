@@ -42,7 +42,10 @@ pub struct PasskeyResponse {
     signature: Binary,
     public_key: Binary,
     algorithm: i32,
+    transports: Vec<String>,
 }
+
+const TRANSPORTS: [&str; 6] = ["ble", "hybrid", "internal", "nfc", "smart-card", "usb"];
 
 #[derive(Default)]
 struct Binary(Vec<u8>);
@@ -75,6 +78,12 @@ impl PasskeyResponse {
         serde_json::from_str(json).map_err(|_| "the response is malformed")
     }
 
+    /// Returns the challenge that the response claims to answer.
+    pub(crate) fn challenge(&self) -> String {
+        let data = serde_json::from_slice::<ClientData>(&self.client_data.0);
+        data.ok().and_then(|data| String::from_utf8(data.challenge.0).ok()).unwrap_or_default()
+    }
+
     /// Verifies a registration. Returns the credential and its signature counter.
     ///
     /// # Errors
@@ -97,7 +106,10 @@ impl PasskeyResponse {
             return Err("the key is not P-256, Ed25519 or RSA with 2048 to 8192 bits");
         }
         let (id, algorithm) = (self.id.0.clone(), self.algorithm);
-        Ok((v1::Passkey { id, relying_party, algorithm, public_key }, sign_count))
+        let transports =
+            TRANSPORTS.into_iter().map(str::to_owned).filter(|it| self.transports.contains(it));
+        let transports = transports.collect();
+        Ok((v1::Passkey { id, relying_party, algorithm, public_key, transports }, sign_count))
     }
 
     /// Verifies an assertion by a stored passkey. Returns the signature counter.

@@ -60,6 +60,8 @@ pub struct Cluster {
     pub(crate) certificate_lifetime_s: u64,
     /// The issuers that this node's analyses take for shared.
     pub(crate) shared_issuers: policy::issuers::SharedIssuers,
+    /// The ways in that the `[gateways]` table opens. A reload replaces them.
+    pub(crate) openings: watch::Sender<Arc<[identity::authz::ways_in::Opening]>>,
     /// The key-encryption keys; `None` at a read replica.
     pub(crate) keks: Option<Arc<crate::crypto::kek::Keks>>,
     /// This writer's archive, if it keeps one.
@@ -97,6 +99,7 @@ impl Cluster {
             core,
             certificate_lifetime_s: config::Cluster::default().certificate_lifetime_s,
             shared_issuers: policy::issuers::SharedIssuers::default(),
+            openings: watch::Sender::default(),
             saved_credentials: watch::Sender::new(control.tls().current()),
             control,
             data_dir: data_dir.to_owned(),

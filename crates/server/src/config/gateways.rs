@@ -3,7 +3,12 @@
 use std::path::PathBuf;
 
 use clap::Args;
+use gateways::proxy::UserBy;
 use gateways::proxy::{Route, Router, S3Host, ServiceSettings};
+use identity::{
+    authz::ways_in::{Opening, WayIn},
+    sts::web_identity::bearer::Mapping,
+};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
 use super::{TokenRule, VisitorRule};
@@ -60,6 +65,23 @@ pub struct GatewayFlags {
 impl GatewaySettings {
     pub(crate) fn router(&self) -> Router {
         Router { routes: self.routes.clone(), s3_hosts: self.s3_hosts.clone() }
+    }
+
+    /// Returns the ways in that these settings open.
+    pub(crate) fn openings(&self) -> Vec<Opening> {
+        let Self { tokens, visitors, services, routes: _, s3_hosts: _, source: _ } = self;
+        let proxies = services.iter().map(|ServiceSettings { name: _, user_header, user_by }| {
+            let header = String::from(user_header.clone());
+            let mapping = match user_by {
+                UserBy::Name => Mapping::UserName(header),
+                UserBy::ExternalId => Mapping::ExternalId(header),
+            };
+            // A proxy's service names its route rules, which can have any actions.
+            Opening::new(WayIn::ProxyUser, None, vec!["*".to_owned()], mapping)
+        });
+        let rules =
+            tokens.iter().map(|it| &it.opening).chain(visitors.iter().map(|it| &it.opening));
+        rules.cloned().chain(proxies).collect()
     }
 
     pub(super) fn overlay(&mut self, flags: GatewayFlags) {

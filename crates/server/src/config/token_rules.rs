@@ -3,11 +3,14 @@
 
 use std::collections::BTreeMap;
 
-use identity::sts::web_identity::{
-    TokenClaims,
-    bearer::{Mapping, Options},
+use identity::{
+    authz::ways_in::{Opening, WayIn},
+    sts::web_identity::{
+        TokenClaims,
+        bearer::{Mapping, Options},
+    },
 };
-use model::{AccountId, OidcProviderName, RoleName};
+use model::{AccountId, OidcProviderName};
 use serde::{Deserialize, Serialize};
 
 /// An entry as the configuration spells it.
@@ -44,7 +47,7 @@ pub struct TokenRule {
     entry: Entry,
     pub(crate) account: AccountId,
     pub(crate) issuer: OidcProviderName,
-    pub(crate) mapping: Mapping,
+    pub(crate) opening: Opening,
     pub(crate) options: Options,
 }
 
@@ -59,19 +62,9 @@ impl TokenRule {
 
     /// Returns the same rule for the provider of that name in another account.
     pub(crate) fn moved_to(&self, account: AccountId) -> Self {
-        Self { account, ..self.clone() }
-    }
-
-    /// Returns the role that its tokens can stand for.
-    pub(crate) fn role(&self) -> Option<&RoleName> {
-        match &self.mapping {
-            Mapping::Role(role) => Some(role),
-            Mapping::UserName(_) | Mapping::ExternalId(_) => self.options.fallback_role.as_ref(),
-        }
-    }
-
-    pub(crate) fn covers(&self, account: AccountId, action: &str) -> bool {
-        self.account == account && has_service(&self.entry.services, action)
+        let mut opening = self.opening.clone();
+        opening.account = Some(account);
+        Self { account, opening, ..self.clone() }
     }
 
     /// Returns the first setting that the token or the action does not meet. `media_type` is the
@@ -82,7 +75,7 @@ impl TokenRule {
         media_type: &str,
         action: &str,
     ) -> Option<&'static str> {
-        let Entry { services, token_type, claims: required, absent_claims, .. } = &self.entry;
+        let Entry { token_type, claims: required, absent_claims, .. } = &self.entry;
         let has =
             |(name, value): (&String, _)| claims.get(name).is_some_and(|it| it.contains(value));
         let is_type =
@@ -91,7 +84,7 @@ impl TokenRule {
             Some("provider")
         } else if !self.options.has_audience(claims, self.audience()) {
             Some("audience")
-        } else if !has_service(services, action) {
+        } else if !self.opening.has_service(action) {
             Some("services")
         } else if !token_type.as_ref().is_none_or(is_type) {
             Some("token_type")
@@ -128,7 +121,11 @@ impl TryFrom<Entry> for TokenRule {
             options.fallback_role =
                 Some(role.ok_or("`fallback_role` must be a role's name, and excludes `role`")?);
         }
-        Ok(Self { entry, account, issuer, mapping, options })
+        let mut opening =
+            Opening::new(WayIn::Token, Some(account), entry.services.clone(), mapping);
+        opening.fallback.clone_from(&options.fallback_role);
+        opening.issuer = OidcProviderName::as_str(&issuer).to_owned();
+        Ok(Self { entry, account, issuer, opening, options })
     }
 }
 
@@ -150,19 +147,7 @@ struct VisitorEntry {
 #[serde(try_from = "VisitorEntry", into = "VisitorEntry")]
 pub struct VisitorRule {
     entry: VisitorEntry,
-    account: AccountId,
-    role: RoleName,
-}
-
-impl VisitorRule {
-    /// Returns the role of visitors, if the rule covers this account's checks of `action`.
-    pub(crate) fn role(&self, account: AccountId, action: &str) -> Option<&RoleName> {
-        self.role_in_any_account(action).filter(|_| self.account == account)
-    }
-
-    pub(crate) fn role_in_any_account(&self, action: &str) -> Option<&RoleName> {
-        has_service(&self.entry.services, action).then_some(&self.role)
-    }
+    pub(crate) opening: Opening,
 }
 
 impl TryFrom<VisitorEntry> for VisitorRule {
@@ -176,7 +161,13 @@ impl TryFrom<VisitorEntry> for VisitorRule {
         let (account, role) =
             parse(&entry.role).ok_or("`role` must have the form arn:aws:iam::ACCOUNT:role/NAME")?;
         check_services(&entry.services)?;
-        Ok(Self { entry, account, role })
+        let opening = Opening::new(
+            WayIn::Visitor,
+            Some(account),
+            entry.services.clone(),
+            Mapping::Role(role),
+        );
+        Ok(Self { entry, opening })
     }
 }
 
@@ -184,11 +175,6 @@ impl From<VisitorRule> for VisitorEntry {
     fn from(rule: VisitorRule) -> Self {
         rule.entry
     }
-}
-
-fn has_service(services: &[String], action: &str) -> bool {
-    let service = action.split(':').next().unwrap_or_default();
-    services.iter().any(|own| own.eq_ignore_ascii_case(service))
 }
 
 fn check_services(services: &[String]) -> Result<(), &'static str> {

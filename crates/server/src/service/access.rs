@@ -10,13 +10,17 @@ pub(crate) mod differences;
 pub(crate) mod findings;
 pub(crate) mod questions;
 
+use std::{collections::BTreeMap, sync::Arc};
+
 use identity::{
-    Holder, Listing, Page, WhoCan,
+    Ctx, Holder, Listing, Page, WhoCan,
     analysis::{
         Account, Edit, Effects, FindingKind, Findings, PRINCIPALS_MAX, Paths, Preview, Reach,
     },
-    authz::question::Ownership,
+    authz::{question::Ownership, ways_in::Opening},
 };
+use model::{Timestamp, UniqueId};
+use node::Node;
 
 use super::{Call, Error, analysis, call::Permission};
 use crate::authz::checker;
@@ -34,18 +38,31 @@ pub(crate) struct Comparison {
     pub(crate) differences_max: usize,
 }
 
+/// The holders of an access, and the end of each one's grant.
+pub(crate) type Holders = (Listing<Holder>, BTreeMap<UniqueId, Timestamp>);
+
 pub(crate) async fn who_can(
     call: &Call,
     question: &WhoCan,
     ownership: Ownership,
     token: &str,
-) -> Result<(Listing<Holder>, String), Error> {
+) -> Result<(Holders, String), Error> {
     call.authorize(&Permission::Account(LIST_PRINCIPALS), token).await?;
-    call.query(|node, ctx| {
-        let (account, ownership) = (ctx.caller.account, checker::ownership(node, ownership));
-        Ok(identity::who_can_with(node.identity(), ctx.now, account, question, ownership))
-    })
-    .await
+    call.query(|node, ctx| Ok(holders(node, ctx, question, ownership))).await
+}
+
+fn holders(node: &Node, ctx: &Ctx<'_>, question: &WhoCan, ownership: Ownership) -> Holders {
+    let (identity, account) = (node.identity(), ctx.caller.account);
+    let ownership = checker::ownership(node, ownership);
+    let all = identity::who_can_with(identity, ctx.now, account, question, ownership);
+    let ends =
+        identity::access_ends(identity, (account, ctx.now), (question, ownership), &all.items);
+    (all, ends)
+}
+
+/// Returns the ways in that this node's settings open.
+fn openings(call: &Call) -> Arc<[Opening]> {
+    call.guard.cluster.openings.borrow().clone()
 }
 
 /// [`who_can`], with the ways of the page's other principals.
@@ -54,15 +71,15 @@ pub(crate) async fn who_can_with_paths(
     question: &WhoCan,
     ownership: Ownership,
     token: &str,
-) -> Result<(Listing<Holder>, Paths, String), Error> {
+) -> Result<(Holders, Paths, String), Error> {
     call.authorize(&Permission::Account(LIST_PRINCIPALS), token).await?;
     // One read, so that both parts cover the same principals.
     let started = call.query(|node, ctx| {
         let (identity, account) = (node.identity(), ctx.caller.account);
-        let ownership = checker::ownership(node, ownership);
-        let mut holders = identity::who_can_with(identity, ctx.now, account, question, ownership);
-        let reach =
-            Reach::start(identity, (account, ctx.now), question, (ownership, &mut holders.items));
+        let mut holders = holders(node, ctx, question, ownership);
+        let own = (checker::ownership(node, ownership), &mut holders.0.items);
+        let mut reach = Reach::start(identity, (account, ctx.now), question, own);
+        reach.iter_mut().for_each(|it| it.account.open(identity, &openings(call)));
         Ok((holders, reach))
     });
     let ((holders, reach), token) = started.await?;
@@ -84,7 +101,8 @@ pub(crate) async fn compare(
         {
             return Ok(None);
         }
-        Preview::read(identity, (account, ctx.now), &edit, &context, &page).map(Some)
+        Preview::read_with(identity, (account, ctx.now), (&edit, &context, &page), &openings(&call))
+            .map(Some)
     });
     let (preview, token) = read.await?;
     let preview = preview.ok_or_else(|| {
@@ -106,7 +124,9 @@ pub(crate) async fn findings(
         call.authorize(&Permission::Account("writ:GetComplianceReport"), "").await?;
     }
     let started = call.query(|node, ctx| {
-        Ok(Account::start(node.identity(), (ctx.caller.account, ctx.now), unused_days))
+        let mut copy = Account::start(node.identity(), (ctx.caller.account, ctx.now), unused_days);
+        copy.iter_mut().for_each(|it| it.open(node.identity(), &openings(&call)));
+        Ok(copy)
     });
     let (account, token) = started.await?;
     let mut account = account.ok_or_else(too_many_principals)?;

@@ -20,9 +20,12 @@ use super::{
 /// The length of a request's ARN, with room to spare.
 const ID_BYTES_MAX: usize = 128;
 
-pub(crate) async fn own_access(call: Call) -> Result<v1::OwnAccess, Error> {
+pub(crate) async fn own_access(
+    call: Call,
+    request: v1::GetOwnAccessRequest,
+) -> Result<v1::OwnAccess, Error> {
     let operation = Operation::new(WRIT, "GetOwnAccess", Permission::InBody, Value::Null);
-    let read = call.query(|node, ctx| own_access::get(node.identity(), ctx));
+    let read = call.query(|node, ctx| own_access::get_for(node.identity(), ctx, &request.denial));
     Ok(call.read(operation, read).await?.0)
 }
 
@@ -32,8 +35,13 @@ pub(crate) async fn list(
 ) -> Result<v1::ListAccessRequestsReply, Error> {
     let operation = Operation::new(WRIT, "ListAccessRequests", Permission::InBody, Value::Null);
     let operation = Operation { token: filter.consistency_token.clone(), ..operation };
-    let read = call.query(|node, ctx| access_request::list(node.identity(), ctx, &filter));
-    Ok(v1::ListAccessRequestsReply { requests: call.read(operation, read).await?.0 })
+    let read = call.query(|node, ctx| {
+        let requests = access_request::list(node.identity(), ctx, &filter)?;
+        let details =
+            filter.with_details.then(|| access_request::details(node.identity(), ctx, &filter));
+        Ok(v1::ListAccessRequestsReply { requests, details: details.transpose()?.flatten() })
+    });
+    Ok(call.read(operation, read).await?.0)
 }
 
 pub(crate) async fn create(

@@ -6,10 +6,13 @@ use serde_json::{Value, json};
 
 use super::{GROUP, USER, grant::DURATIONS};
 use crate::{
-    Change, Failure, Grant, GrantStep, Page, Request, Response, Result,
+    Call, Change, Failure, Grant, GrantStep, Page, Request, Response, Result,
     form::{Control, Form, Options, options},
     request::{items, name_in, text},
 };
+
+/// The most policies and roles in the description of a group.
+const PARTS_MAX: usize = 3;
 
 pub(super) fn pages() -> Vec<Page> {
     let decision = |title, notice| Form::new(title, "", notice).load(describe);
@@ -50,6 +53,13 @@ pub(super) fn pages() -> Vec<Page> {
             .lead("Nobody can approve it afterwards. You can ask again.")
             .submit(|form, request| decide(form, request, "CancelAccessRequest"))
             .at("requests/cancel"),
+        decision("End access", "The access has ended.")
+            .destructive("The user leaves the group now. Sessions that depend on it end too.")
+            .submit(end)
+            .at("requests/end"),
+        Page::view("requests/show", |request| {
+            Ok(Response::page("iam/request.html", describe(request)?))
+        }),
     ]
 }
 
@@ -68,9 +78,32 @@ pub(crate) fn in_words(seconds: u64) -> String {
 
 fn groups(request: &Request<'_>) -> Result<Options> {
     let own = request.operation("GetOwnAccess", &json!({}))?;
-    let names = items(&own["requestable_groups"]).iter().map(|name| (text(name), text(name)));
-    let first = if names.len() == 0 { "No group is open to you" } else { "Choose a group" };
-    Ok(options(&Vec::from_iter([("", first)].into_iter().chain(names))))
+    let mut groups = Vec::from_iter(items(&own["requestable_groups"]).iter().map(|name| {
+        let group = items(&own["groups"]).iter().find(|it| it["name"] == *name);
+        (group.is_some_and(|it| it["is_privileged"] == true), text(name), group.map(summary))
+    }));
+    groups.sort();
+    let first = if groups.is_empty() { "No group is open to you" } else { "Choose a group" };
+    let mut all = options(&[("", first)]);
+    all.extend(
+        groups
+            .into_iter()
+            .map(|(_, name, about)| (name.to_owned(), about.unwrap_or(name.to_owned()))),
+    );
+    Ok(all)
+}
+
+/// Describes a group by its first policies and roles.
+pub(crate) fn summary(group: &Value) -> String {
+    let roles = items(&group["roles"]).iter().map(|name| format!("role {}", text(name)));
+    let mut parts =
+        Vec::from_iter(roles.chain(items(&group["policies"]).iter().map(|it| text(it).to_owned())));
+    if parts.len() > PARTS_MAX {
+        parts.splice(PARTS_MAX.., ["more".to_owned()]);
+    }
+    let parts = if parts.is_empty() { "no policy".to_owned() } else { parts.join(", ") };
+    let power = if group["is_privileged"] == true { " (can change access)" } else { "" };
+    format!("{}: {parts}{power}", text(&group["name"]))
 }
 
 fn durations_to_ask(request: &Request<'_>) -> Result<Options> {
@@ -98,6 +131,14 @@ fn ask(form: &Form, request: &mut Request<'_>) -> Result {
     request.operation("RequestAccess", &asked).map(|_| form.done(request))
 }
 
+fn end(form: &Form, request: &mut Request<'_>) -> Result {
+    let found = find(request)?;
+    let [user, group] = ["user", "group"].map(|name| name_in(text(&found[name])));
+    let (holder, access) = ((USER.key, user), (GROUP.key, group));
+    let grant = Grant { step: GrantStep::End, holder, access, seconds: 0, reason: "" };
+    request.backend.call(Call::Grant(grant)).map(|_| form.done(request))
+}
+
 fn decide(form: &Form, request: &Request<'_>, operation: &str) -> Result {
     let [id, comment] = ["id", "comment"].map(|name| request.fields.get(name).trim());
     let decision = json!({ "id": id, "comment": comment, "duration_seconds": request.seconds()? });
@@ -113,14 +154,19 @@ fn find(request: &Request<'_>) -> Result<Value> {
 
 fn describe(request: &mut Request<'_>) -> Result<Value> {
     let found = find(request)?;
+    let has_grant = found["grant_ends_ms"].as_u64().is_some_and(|ms| ms > 0);
     let obstacle = match (request.path.ends_with("/cancel"), found["is_own"] == true) {
+        _ if request.path.ends_with("/end") && has_grant => "",
+        _ if request.path.ends_with("/end") => "This request has no active grant.",
         _ if found["status"] != "pending" => "This request is not pending any more.",
         (true, false) => "Only the requester can withdraw a request.",
         (false, true) => "You cannot decide your own request. Another person must do that.",
         (false, false) if found["may_decide"] != true => "You may not grant this group.",
         _ => "",
     };
-    Ok(json!({ "asked": found, "obstacle": obstacle }))
+    let filter = json!({ "id": found["id"], "with_details": true });
+    let details = request.operation("ListAccessRequests", &filter)?["details"].take();
+    Ok(json!({ "asked": found, "details": details, "obstacle": obstacle }))
 }
 
 fn describe_with_preview(request: &mut Request<'_>) -> Result<Value> {

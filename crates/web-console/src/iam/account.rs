@@ -11,6 +11,8 @@ use crate::{
     request::{card, optional},
 };
 
+const HELP: &str = "SignIn/Help";
+
 pub(super) fn pages() -> Vec<Page> {
     vec![
         Page::view("account", show),
@@ -45,6 +47,16 @@ pub(super) fn pages() -> Vec<Page> {
         )
         .destructive("Passwords will need 8 characters of three kinds, and will never expire.")
         .at("account/password-policy/delete"),
+        Form::new("Set help text", "PutAccountProperties", "Help text saved.")
+            .lead("The sign-in pages show it to anyone who has lost a password or a device.")
+            .input("help", "Help text", Text)
+            .hint("Name the people to ask, in at most 256 characters. Leave it empty to remove it.")
+            .load(|request| {
+                request.prefill("help", help(request).unwrap_or_default());
+                Ok(Value::Null)
+            })
+            .submit(set_help)
+            .at("account/help"),
         Form::new("Require MFA", "", "MFA is required.")
             .lead(
                 "A user without an MFA device must add one at the next sign-in with a password. \
@@ -63,9 +75,21 @@ fn show(request: &mut Request<'_>) -> Result {
     let data = json!({
         "passwords": card(optional(request.iam("GetAccountPasswordPolicy", &[]))),
         "mfa": card(request.operation("GetMfaRequirement", &json!({}))),
+        "help": card(help(request).map(|text| json!({ "text": text }))),
         "summary": card(request.iam("GetAccountSummary", &[])),
     });
     Ok(Response::page("iam/account.html", data))
+}
+
+fn help(request: &Request<'_>) -> Result<Value> {
+    Ok(request.iam("GetAccountProperties", &[])?["Properties"][HELP].clone())
+}
+
+fn set_help(form: &Form, request: &mut Request<'_>) -> Result {
+    let text = Some(request.fields.get("help").trim()).filter(|text| !text.is_empty());
+    let entry =
+        [("Properties.entry.1.key", HELP), ("Properties.entry.1.value", text.unwrap_or("-"))];
+    request.iam("PutAccountProperties", &entry).map(|_| form.done(request))
 }
 
 fn set_mfa(form: &Form, request: &mut Request<'_>) -> Result {

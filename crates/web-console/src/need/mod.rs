@@ -156,10 +156,17 @@ mod tests {
         let mut open =
             Vec::from_iter(paths.filter(|it| actions(it, &Fields::default()).is_empty()));
         open.sort_unstable();
-        // A grant's actions follow from its holder and its access.
+        // A grant's actions follow from its holder and its access. A requester needs none.
         assert_eq!(
             open,
-            ["credentials", "denial", "grants/end", "grants/extend", "requests/cancel"]
+            [
+                "credentials",
+                "denial",
+                "grants/end",
+                "grants/extend",
+                "requests/cancel",
+                "requests/show"
+            ]
         );
     }
 }

@@ -61,6 +61,7 @@ pub(super) const NEEDS: &[(&str, &str)] = &[
     ("requests", "writ:ListGrants|writ:RequestAccess|AddUserToGroup"),
     ("requests/approve", "AddUserToGroup"),
     ("requests/deny", "AddUserToGroup"),
+    ("requests/end", "writ:RequestAccess|RemoveUserFromGroup"),
     ("requests/new", "writ:RequestAccess"),
     ("roles", "ListRoles"),
     ("roles/create", "CreateRole"),

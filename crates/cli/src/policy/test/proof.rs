@@ -8,7 +8,10 @@ use ::policy::{
     MatchedStatement,
     analysis::{Analyzer, Answer, matcher},
 };
-use identity::analysis::{Gaps, Sandbox};
+use identity::{
+    analysis::{Gaps, Sandbox},
+    authz::ways_in::{self, WayIn},
+};
 use model::Arn;
 
 use super::{claim::Claim, subject::Subject};
@@ -88,7 +91,13 @@ impl Proof<'_> {
             Subject::Files(_) => vec!["the principal has no other policy, and assumes no role"],
             Subject::Account(_) => {
                 let fixed = "the account stays as exported, and no other account takes part";
-                [fixed].into_iter().chain((!self.follows_roles).then_some(roles)).collect()
+                let grants = "no grant is active, because an export has none";
+                let roles = (!self.follows_roles).then_some(roles);
+                [fixed, grants]
+                    .into_iter()
+                    .chain(WayIn::assumptions(ways_in::Proof::Export))
+                    .chain(roles)
+                    .collect()
             }
         };
         own.into_iter().chain(["no resource policy grants access"]).map(str::to_owned).collect()

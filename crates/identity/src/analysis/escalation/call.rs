@@ -2,16 +2,22 @@
 
 use std::net::{IpAddr, Ipv4Addr};
 
-use model::{Arn, Entropy, Secret, Timestamp, UniqueId, UniqueIdKind};
+use model::{Arn, Credential, Entropy, Secret, Timestamp, UniqueId, UniqueIdKind};
 use policy::{Context, ContextValue, Privilege};
 use wire::v1;
 
 use super::judge::is_of_session;
 use crate::{
-    Caller, Command, Error, Federation, Identity, RequestContext, SecondFactor, Session,
+    Caller, Command, Error, Federation, Identity, Reply, RequestContext, SecondFactor, Session,
     analysis::subject::Subject,
-    authz::authorize::{Extra, demand},
-    command::build::{Change, parse},
+    authz::{
+        authorize::{Extra, demand},
+        ways_in::WayIn,
+    },
+    command::{
+        build::{Change, parse},
+        choices::{self, Parameters},
+    },
     iam::tag::Tag,
     open_session,
     state::{
@@ -51,8 +57,8 @@ pub(super) enum Prize {
     Nothing,
     /// The credentials of this user, or any session of this role.
     Principal(Entity),
-    /// An API key of this user, which only SCIM accepts for changes.
-    ApiKey(Entity),
+    /// An API key of this user.
+    ApiKey(WayIn, Entity),
     Cluster,
 }
 
@@ -65,12 +71,16 @@ pub(super) struct Call {
     /// The call's own condition keys, and the parameters that a reader needs to repeat it.
     pub(super) keys: Vec<(String, String)>,
     pub(super) prize: Prize,
+    /// The parameters that the search takes from the policies' conditions.
+    pub(super) open: Option<&'static Parameters>,
+    /// A further action and resource that the node demands before it runs the command.
+    pub(super) also: Option<(&'static str, String)>,
 }
 
 impl Call {
     pub(super) fn new(order: Order, action: &str, resource: String) -> Self {
         let (action, keys, prize) = (action.to_owned(), Vec::new(), Prize::Nothing);
-        Self { order, action, resource, entity: None, keys, prize }
+        Self { order, action, resource, entity: None, keys, prize, open: None, also: None }
     }
 
     pub(super) fn run(command: Command, resource: &Arn) -> Self {
@@ -111,6 +121,23 @@ impl Call {
         Self { prize, ..self }
     }
 
+    /// Returns the call with the parameters of its row left open.
+    pub(super) fn opened(&self) -> Option<Self> {
+        let open = match &self.order {
+            Order::Run(command) => command.rules().parameters?,
+            Order::Assume => &choices::TAGS,
+            Order::Ask => return None,
+        };
+        let mut call = Self { open: Some(open), ..self.clone() };
+        call.keys.retain(|(key, _)| !open.keys.contains(&&*model::fold(key)));
+        Some(call)
+    }
+
+    /// Returns the name for [`WayIn::runs`].
+    pub(super) fn command(&self) -> &str {
+        if let Order::Run(command) = &self.order { command.rules().name } else { "" }
+    }
+
     pub(super) fn tags(&self) -> Vec<Tag> {
         let tag = |(key, value): &(String, String)| {
             Some(Tag { key: parse(key.strip_prefix("aws:RequestTag/")?)?, value: parse(value)? })
@@ -118,7 +145,8 @@ impl Call {
         self.keys.iter().filter_map(tag).collect()
     }
 
-    /// Makes the call in the circumstances that `keys` describe. Returns the session of a role.
+    /// Makes the call in the circumstances that `keys` describe. Returns the caller of the key or
+    /// session that it gives.
     pub(super) fn make(
         &self,
         draft: &mut Draft,
@@ -137,8 +165,24 @@ impl Call {
         };
         let origin = (&arrange(actor, keys, now), &request, now);
         let seed = [&*self.action, &self.resource].concat();
+        if let Some((action, resource)) = &self.also {
+            draft
+                .call(origin, &seed, |it, ctx| demand(it, ctx, action, resource, &Extra::new()))?;
+        }
         match &self.order {
-            Order::Run(command) => draft.execute(origin, &seed, command).map(|_| None),
+            Order::Run(command) => {
+                let mut command = command.clone();
+                if self.open.is_some() {
+                    command.choose(keys);
+                }
+                match draft.execute(origin, &seed, &command)? {
+                    // An import reports its refusal in its reply.
+                    (written, Reply::ImportEntity(_)) if written.is_empty() => {
+                        Err(Error::InvalidClientTokenId)
+                    }
+                    (_, reply) => Ok(draft.sign_in(&reply)),
+                }
+            }
             Order::Ask => draft.call(origin, &seed, |identity, ctx| {
                 let own = self
                     .keys
@@ -161,13 +205,17 @@ impl Call {
         let own = |wanted| self.keys.iter().find(|(key, _)| key == wanted).map(|(_, it)| &**it);
         // A search prefers short values, but these parameters need two characters.
         let long = |key| own(key).or(value(keys, key)).map(|text| format!("{text:x<2}"));
+        let mut tags = SessionTags { tags: self.tags(), transitive: Vec::new() };
+        if self.open.is_some() {
+            choices::add_session_tags(&mut tags, keys);
+        }
         Some(sts::AssumeRole {
             role_arn: parse(&self.resource)?,
             session_name: parse(long(SESSION_NAME).as_deref().unwrap_or("session"))?,
             duration: None,
             policy: None,
             policy_arns: Vec::new(),
-            tags: SessionTags { tags: self.tags(), transitive: Vec::new() },
+            tags,
             external_id: long("sts:ExternalId").as_deref().and_then(parse),
             source_identity: long("sts:SourceIdentity").as_deref().and_then(parse),
             token_bytes_min: 0,
@@ -191,7 +239,8 @@ fn device() -> UniqueId {
 fn arrange((subject, caller): (&Subject, &Caller), keys: &Context, now: Timestamp) -> Caller {
     let (mut caller, age) = (caller.clone(), value(keys, "aws:MultiFactorAuthAge"));
     let has_mfa = value(keys, "aws:MultiFactorAuthPresent") == Some("true") || age.is_some();
-    if !has_mfa && !subject.is_role() {
+    // An API key gives no session.
+    if !has_mfa && !subject.is_role() || matches!(caller.credential, Credential::ApiKey { .. }) {
         return caller;
     }
     let session = caller.session.get_or_insert_with(|| {

@@ -4,10 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use model::fold;
 use policy::{Source, SourceLabel, analysis::matcher};
+use wire::v1;
 
 use super::{
     call::{ADMINISTRATOR, BOUNDARY, Call, EVERYTHING, Move, Order, POLICY_KEY},
-    judge::{EDITING, Worth},
+    judge::{EDITING, GRANT, IMPORT, Worth},
     world::World,
 };
 use crate::{
@@ -20,6 +21,7 @@ use crate::{
         policy::{PolicyArn, VersionOf, aws::AwsPolicy},
         timed::{Grant, GrantDuration},
     },
+    import::{ImportEntity, LOAD_POLICIES},
     state::entity::Entity,
 };
 
@@ -34,7 +36,7 @@ pub(super) struct Grants<'w> {
     world: &'w World<'w>,
     /// The policies whose moves are listed.
     listed: BTreeSet<Entity>,
-    /// An actor's policies tell grants from permanent changes.
+    /// An actor's policies or credential tell grants from permanent changes.
     has_grants: bool,
 }
 
@@ -51,7 +53,8 @@ impl World<'_> {
         moves.has_grants = self
             .statements()
             .iter()
-            .any(|it| it.0.read_keys().any(|key| key.eq_ignore_ascii_case(DURATION_KEY)));
+            .any(|it| it.0.read_keys().any(|key| key.eq_ignore_ascii_case(DURATION_KEY)))
+            || self.progress.distinct.iter().any(|it| it.way.runs(GRANT) && !it.way.runs(""));
         let (attachable, limits) = (self.policies(POLICY_KEY), self.policies(BOUNDARY));
         let worth = |group| judge.worth(&group_layers(identity, group, self.draft.now).identity);
         let joinable = Vec::from_iter(
@@ -145,10 +148,13 @@ impl Grants<'_> {
             let worth = judge.worth([source]);
             let is_spare = worth.allows == 0 || !needs;
             if let SourceLabel::Inline { name, .. } = label
-                && worth.denies
+                && (worth.denies || needs)
             {
+                // The quota may leave no room for a further policy.
                 self.add(holder, Change::Put(name, EVERYTHING), true);
-                self.add(holder, Change::Delete(name), is_spare);
+                if worth.denies {
+                    self.add(holder, Change::Delete(name), is_spare);
+                }
             } else if let SourceLabel::Managed { arn } = label
                 && let Some(arn) = parse(arn)
             {
@@ -171,6 +177,9 @@ impl Grants<'_> {
             .then(|| arn.may_find(identity, search.account.id));
         let found =
             found.flatten().filter(|it| !search.judge.worth([&it.as_attached(identity)]).is_total);
+        if matches!(found, Some(PolicyRef::Managed(_))) {
+            self.gains.extend(self.world.clusters(IMPORT).map(|it| vec![load(arn, it)]));
+        }
         let Some(policy) = found.and_then(PolicyRef::customer).filter(|it| self.listed.insert(*it))
         else {
             return;
@@ -193,6 +202,16 @@ impl Grants<'_> {
         let list = if is_gain { &mut self.gains } else { &mut self.trades };
         list.extend([call].into_iter().chain(timed).map(|call| vec![call]));
     }
+}
+
+/// Returns the import that replaces an AWS managed policy. `cluster` is the cluster's ARN.
+fn load(arn: &PolicyArn, cluster: String) -> Call {
+    let documents = vec![v1::NamedText { text: EVERYTHING.to_owned(), ..Default::default() }];
+    let entity = v1::ImportedEntity { arn: arn.to_string(), documents, ..Default::default() };
+    let import =
+        Command::ImportEntity(Box::new(ImportEntity { entity, mode: v1::ImportMode::Update }));
+    let call = Call::new(Order::Run(Box::new(import)), LOAD_POLICIES, arn.to_string());
+    Call { also: Some((IMPORT, cluster)), ..call }
 }
 
 /// Returns the same change as the creation or the end of a grant.

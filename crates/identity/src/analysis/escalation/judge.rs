@@ -7,7 +7,7 @@
 
 use std::{
     cell::RefCell,
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     rc::Rc,
     sync::{Arc, LazyLock},
 };
@@ -23,15 +23,20 @@ use policy::{
 use super::call::{ADDRESS, ADMINISTRATOR, Call, Order, POLICY_KEY};
 pub(super) use crate::authz::privileged::{EDITING, TAKING};
 use crate::{
+    COMMANDS,
     analysis::{
         Step,
         probe::{Probe, limit_to},
         subject::{Subject, TAGS, Trust, USER_ID, documents},
     },
-    authz::{authorize::Extra, privileged::PREPARING},
+    authz::{authorize::Extra, privileged::PREPARING, ways_in::WayIn},
+    command::rules::Demands,
+    import::LOAD_POLICIES,
 };
 
 const ANY_ACTION: &str = "unnamed-service:AnyAction";
+pub(super) const IMPORT: &str = "writ:ImportAccount";
+pub(super) const GRANT: &str = "CreateGrant";
 /// The prefixes of the keys that a caller can arrange for.
 pub(super) const CHOSEN_KEYS: [&str; 8] = [
     "aws:sourceip",
@@ -47,14 +52,28 @@ pub(super) const CHOSEN_KEYS: [&str; 8] = [
 const CACHED_MAX: usize = 50_000;
 
 /// A set of the search's actions.
-pub(super) type Actions = u64;
+pub(super) type Actions = u128;
 
 /// The bit of each action, and its name in lower case.
-static BITS: LazyLock<BTreeMap<&str, (Actions, String)>> = LazyLock::new(|| {
-    let all =
-        [ANY_ACTION, &TAKING, &PREPARING, &EDITING].into_iter().flat_map(str::split_whitespace);
-    all.enumerate().map(|(index, action)| (action, (1 << index, fold(action)))).collect()
+static BITS: LazyLock<BTreeMap<String, (Actions, String)>> = LazyLock::new(|| {
+    let moves = COMMANDS.iter().filter(|row| row.is_move && row.demands != Demands::Others);
+    let lists = [ANY_ACTION, IMPORT, LOAD_POLICIES, &TAKING, &PREPARING, &EDITING];
+    let others = lists.into_iter().flat_map(str::split_whitespace).map(str::to_owned);
+    let all = BTreeSet::from_iter(moves.map(|row| row.policy_action()).chain(others));
+    all.into_iter().zip(0..).map(|(it, index)| (it.clone(), (1 << index, fold(&it)))).collect()
 });
+
+/// Returns the actions that the holder of a credential can use.
+pub(super) fn actions_by(way: WayIn) -> Actions {
+    let rows = COMMANDS
+        .iter()
+        .filter(|it| way.runs(if it.has_link && way.runs(GRANT) { GRANT } else { it.name }));
+    if way.runs("") {
+        Actions::MAX
+    } else {
+        rows.fold(0, |all, it| all | actions(&it.policy_action()))
+    }
+}
 
 /// Returns the set of some actions, which spaces separate.
 pub(super) fn actions(names: &str) -> Actions {
@@ -127,6 +146,11 @@ impl<'a> Judge<'a> {
             }
         }
         worth
+    }
+
+    /// Returns the number of `Deny` statements about the search's actions.
+    pub(in crate::analysis) fn denies(&self, layers: &Layers) -> usize {
+        self.statements(&layers.identity).iter().filter(|it| it.0.effect() == Effect::Deny).count()
     }
 
     /// Returns the actions and resource patterns that a principal's policies may allow.
@@ -203,7 +227,7 @@ impl<'a> Judge<'a> {
         limit_to(&mut requests, &call.resource, keys);
         call.keys.iter().for_each(|(key, value)| requests.fixed.insert(key, value));
         let tags = call.keys.iter().filter_map(|(key, _)| key.strip_prefix("aws:RequestTag/"));
-        if tags.clone().next().is_some() {
+        if tags.clone().next().is_some() && call.open.is_none() {
             requests.fixed.insert_many("aws:TagKeys", tags);
         }
         requests.fixed.insert("aws:ViaAWSService", "false");
@@ -212,8 +236,9 @@ impl<'a> Judge<'a> {
         }
         let trusted = trust.iter().flat_map(|it| &it.policy.source.alternatives).map(|it| &**it);
         let statements = documents(&subject.layers).chain(trusted).flat_map(Document::statements);
-        let read = std::collections::BTreeSet::from_iter(statements.flat_map(Statement::read_keys));
-        let closed = read.iter().filter(|key| !is_chosen(key) && !is_of_session(subject, key));
+        let read = BTreeSet::from_iter(statements.flat_map(Statement::read_keys));
+        let is_open = |key| is_chosen(key) || call.open.is_some_and(|it| it.has(key));
+        let closed = read.iter().filter(|key| !is_open(key) && !is_of_session(subject, key));
         requests.closed_prefixes.extend(closed.map(ToString::to_string));
         // A session can replace a tag of its role, but cannot remove it.
         let kept =
@@ -232,7 +257,10 @@ impl<'a> Judge<'a> {
             requests.closed_prefixes.push("aws:multifactorauth".to_owned());
         }
         let session = read.contains("aws:sourceip").then(|| vec![WITH_ADDRESS.clone()]);
-        let layers = Layers { session, ..subject.layers.clone() };
+        let mut layers = Layers { session, ..subject.layers.clone() };
+        if let Some(parameters) = call.open {
+            layers.boundary.get_or_insert_default().push(only_if(parameters.bounds));
+        }
         let policies = match trust.map(|trust| subject.assumption(trust)) {
             Some(own) => Policies::Assumption(policy::analysis::Assumption { layers, ..own }),
             None => Policies::Principal(layers),
@@ -246,12 +274,16 @@ impl<'a> Judge<'a> {
 }
 
 /// Allows the requests that have a source address, as each real one does.
-static WITH_ADDRESS: LazyLock<Source> = LazyLock::new(|| {
-    let text = r#"{"Statement": {"Effect": "Allow", "Action": ["iam:*", "sts:*", "writ:*"],
-        "Resource": "*", "Condition": {"Null": {"aws:SourceIp": "false"}}}}"#;
-    let document = Document::parse(text, DocumentKind::Session).expect("the text is valid");
+static WITH_ADDRESS: LazyLock<Source> =
+    LazyLock::new(|| only_if(r#"{"Null": {"aws:SourceIp": "false"}}"#));
+
+/// Returns a policy that allows the calls which meet a condition.
+fn only_if(condition: &str) -> Source {
+    let head = r#""Effect": "Allow", "Action": ["iam:*", "sts:*", "writ:*"], "Resource": "*""#;
+    let text = format!(r#"{{"Statement": {{{head}, "Condition": {condition}}}}}"#);
+    let document = Document::parse(&text, DocumentKind::Session).expect("the text is valid");
     Source { label: SourceLabel::Session, certain: true, alternatives: vec![Arc::new(document)] }
-});
+}
 
 pub(super) fn is_chosen(key: &str) -> bool {
     CHOSEN_KEYS.iter().any(|prefix| key.starts_with(prefix))

@@ -19,14 +19,17 @@ use crate::{
         probe::ASSUME,
         subject::{Subject, TAGS, USER_ID},
     },
+    authz::ways_in::WayIn,
     command::build::parse,
     credentials::{
-        access_key::{CreateAccessKey, DeleteAccessKey},
+        access_key::{CreateAccessKey, DeleteAccessKey, Status},
         api_key,
         instance::RegisterInstance,
         login_profile::{CreateLoginProfile, OneLoginProfile, Reset, UpdateLoginProfile},
         mfa_device::{OwnMfaDevice, SerialNumber},
-        service_credential::{CreateServiceCredential, OneServiceCredential},
+        service_credential::{
+            CreateServiceCredential, OneServiceCredential, UpdateServiceCredential,
+        },
     },
     iam::{
         instance_profile::{self, CreateInstanceProfile, RoleInProfile},
@@ -45,15 +48,18 @@ const FORGING: &str = "iam:UpdateSAMLProvider iam:CreateSAMLProvider";
 const TRUSTED_MAX: usize = 16;
 
 impl World<'_> {
-    /// Each of these leads to the root user or to the keys of every account.
+    /// Each of these leads to the keys of every account.
     pub(super) fn cluster_calls(&self) -> Vec<Move> {
-        let all = ["writ:CreateRootLink", "writ:CreateJoinToken", "writ:CreateBackup"].into_iter();
-        let calls = all.filter(|_| self.search.account.is_first).flat_map(|action| {
-            let clusters =
-                self.patterns(action).into_iter().filter(|it| *it == "*" || it.contains(":writ:"));
-            clusters.map(move |it| Call::new(Order::Ask, action, it.to_owned()))
+        let calls = ["writ:CreateJoinToken", "writ:CreateBackup"].into_iter().flat_map(|action| {
+            self.clusters(action).map(move |it| Call::new(Order::Ask, action, it))
         });
         calls.map(|call| vec![call.giving(Prize::Cluster)]).collect()
+    }
+
+    /// Returns the cluster's ARNs on which an actor of the first account may have an action.
+    pub(super) fn clusters(&self, action: &str) -> impl Iterator<Item = String> {
+        let all = self.patterns(action).into_iter().filter(|_| self.search.account.is_first);
+        all.filter(|it| *it == "*" || it.contains(":writ:")).map(str::to_owned)
     }
 
     /// Returns the principals of a pool that an actor may be able to take over.
@@ -82,7 +88,7 @@ impl World<'_> {
         let mut moves = Vec::from_iter(moves.flatten());
         self.spend(moves.len() / 8);
         moves.sort_by_key(|calls| {
-            (calls.iter().any(|it| matches!(it.prize, Prize::ApiKey(_))), calls.len())
+            (calls.iter().any(|it| matches!(it.prize, Prize::ApiKey(..))), calls.len())
         });
         moves
     }
@@ -156,20 +162,28 @@ impl World<'_> {
 
     /// Returns the calls that give a user a new API key, or a new secret for one.
     fn api_keys(&self, user: Entity, name: &model::UserName) -> Vec<Move> {
-        let (identity, service) = (&self.draft.identity, api_key::SERVICE.to_owned());
-        let create = CreateServiceCredential { user: name.clone(), service, age: None };
-        let ids = identity.read_all(&SERVICE_CREDENTIAL, user).into_iter().map(|(id, _)| id);
-        let resets = ids.filter(|id| id.starts_with(api_key::ID_PREFIX)).map(|id| {
-            Command::ResetServiceSpecificCredential(OneServiceCredential {
-                user: Some(name.clone()),
-                id: id.into(),
-            })
-        });
-        let commands = [Command::CreateServiceSpecificCredential(create)].into_iter().chain(resets);
-        let calls = commands.map(|it| Call::on(identity, user, it).giving(Prize::ApiKey(user)));
-        calls
-            .map(|it| vec![it.with("iam:ServiceSpecificCredentialServiceName", api_key::SERVICE)])
-            .collect()
+        let on = |command| Call::on(&self.draft.identity, user, command);
+        let for_service = |command, service: &str| {
+            let call = on(command).with("iam:ServiceSpecificCredentialServiceName", service);
+            call.giving(Prize::ApiKey(WayIn::of_api_key(service), user))
+        };
+        let mut moves = Vec::from([api_key::SERVICE, api_key::OPERATIONS_SERVICE].map(|it| {
+            let create =
+                CreateServiceCredential { user: name.clone(), service: it.into(), age: None };
+            vec![for_service(Command::CreateServiceSpecificCredential(create), it)]
+        }));
+        let all = self.draft.identity.read_all(&SERVICE_CREDENTIAL, user);
+        for (id, record) in all.iter().filter(|(id, _)| id.starts_with(api_key::ID_PREFIX)) {
+            let Some(record) = record.must() else { continue };
+            let (user, id, status) = (Some(name.clone()), id.to_string(), Status::Active);
+            let key = OneServiceCredential { user: user.clone(), id: id.clone() };
+            let reset = for_service(Command::ResetServiceSpecificCredential(key), &record.service);
+            let update = UpdateServiceCredential { user, id, status };
+            let update =
+                on(Command::UpdateServiceSpecificCredential(update)).with("Status", "Active");
+            moves.extend([vec![reset.clone()], vec![update, reset]]);
+        }
+        moves
     }
 
     fn of_role(&self, victim: Entity) -> Option<Vec<Move>> {

@@ -5,22 +5,25 @@
 use std::{cell::Cell, collections::BTreeSet, rc::Rc};
 
 use model::UniqueIdKind;
-use policy::{Context, Statement, analysis::matcher};
+use policy::{
+    Context, Statement,
+    analysis::{Difference, matcher},
+};
 use sha2::{Digest as _, Sha256};
 
 use super::{
     Search, TAKEOVERS_MAX,
     call::{Call, Move, OWN_NAME, Order, Prize, add_device},
-    judge::{Actions, actions, is_chosen, is_of_session},
+    judge::{Actions, GRANT, actions, actions_by, is_chosen, is_of_session},
     pool::{Pool, target_of},
 };
 use crate::{
     Caller, Error, Quota,
     analysis::{
         Step,
-        subject::{Subject, Trust, caller, resource_keys},
+        subject::{Subject, Trust, caller, documents, resource_keys},
     },
-    authz::privileged,
+    authz::{privileged, ways_in::WayIn},
     state::{
         Draft,
         entity::Entity,
@@ -29,10 +32,6 @@ use crate::{
     sts::trust_policy::TrustPolicy,
 };
 
-/// The actions of SCIM.
-const PROVISIONING: &str = "iam:CreateUser iam:UpdateUser iam:CreateGroup iam:UpdateGroup \
-    iam:AddUserToGroup iam:RemoveUserFromGroup";
-
 /// The source of a credential: a call's prize, and the parameters of its session.
 pub(super) type Origin = (Prize, Vec<(String, String)>);
 
@@ -40,6 +39,7 @@ pub(super) type Origin = (Prize, Vec<(String, String)>);
 pub(super) struct Actor {
     pub(super) subject: Subject,
     pub(super) powers: Vec<(Actions, String)>,
+    pub(super) way: WayIn,
     origin: Origin,
     caller: Caller,
     /// The takeovers that led to it.
@@ -133,12 +133,14 @@ impl<'a> World<'a> {
         else {
             return;
         };
-        let (is_key, mut powers) = (matches!(origin.0, Prize::ApiKey(_)), judge.powers(&subject));
-        powers.iter_mut().filter(|_| is_key).for_each(|(own, _)| *own &= actions(PROVISIONING));
+        let (way, mut powers) = (WayIn::of(identity, &caller), judge.powers(&subject));
+        let (is_key, usable) = (!way.runs(""), actions_by(way));
+        powers.iter_mut().for_each(|(own, _)| *own &= usable);
         let (layers, mut has_choice) = (&subject.layers, false);
         let is_total = judge.worth(&layers.identity).is_total;
         let mut class = Sha256::new_with_prefix(
-            [is_key, is_total, layers.boundary.is_some(), subject.is_role()].map(u8::from),
+            [is_key, way.runs(GRANT), is_total, layers.boundary.is_some(), subject.is_role()]
+                .map(u8::from),
         );
         for (index, source) in layers.sources().enumerate() {
             let (worth, is_limit) = (judge.worth([source]), index >= layers.identity.len());
@@ -152,7 +154,7 @@ impl<'a> World<'a> {
                 }
             }
         }
-        let actor = Rc::new(Actor { subject, powers, origin, caller, hops, has_choice });
+        let actor = Rc::new(Actor { subject, powers, way, origin, caller, hops, has_choice });
         if self.progress.classes.insert(class.finalize().into()) {
             self.progress.is_won |= !is_key
                 && judge.administers(&actor.subject).is_some()
@@ -223,9 +225,7 @@ impl<'a> World<'a> {
             (Vec::from_iter(trust.iter().flat_map(Trust::named)), trust_keys(trust.as_ref()));
         let able = if keys.iter().all(|key| is_chosen(key)) { distinct } else { actors };
         let is_open = trust.as_ref().is_none_or(|it| it.is_open_to(self.search.account.id));
-        let is_named = |it: &&Rc<Actor>| {
-            named.contains(&it.subject.entity.id) && !matches!(it.origin.0, Prize::ApiKey(_))
-        };
+        let is_named = |it: &&Rc<Actor>| named.contains(&it.subject.entity.id) && it.way.runs("");
         let able = actors
             .iter()
             .filter(is_named)
@@ -244,25 +244,28 @@ impl<'a> World<'a> {
             resource_keys(identity, it).into_iter().chain(privilege).collect()
         });
         let (example, is_plain) =
-            (|is_plain| judge.example(subject, call, (&keys, trust), is_plain), self.is_plain);
+            (|call: &Call, is| judge.example(subject, call, (&keys, trust), is), self.is_plain);
         let name = trust.and_then(|trust| subject.sessions_in(trust).next());
-        let mut make = |context: &Context| {
+        let mut make = |call: &Call, context: &Context| {
             let mut context = context.clone();
             context.insert_many(OWN_NAME, &name);
             call.make(&mut self.draft, (subject, own), &context, &keys)
         };
-        let (mut result, mut found) = (make(&Context::new()), None);
-        let is_free = |key: &&str| is_chosen(key) || is_of_session(subject, key);
-        if matches!(result, Err(Error::AccessDenied { .. }))
-            && (actor.has_choice || trust_keys(trust).iter().any(is_free))
-        {
-            let mut context = found.insert(example(is_plain)?).example.context.clone();
-            result = make(&context);
+        let (mut result, mut found) = (make(call, &Context::new()), None);
+        let is_denied = |result: &Result<_, _>| matches!(result, Err(Error::AccessDenied { .. }));
+        for variant in if is_denied(&result) { actor.variants(call, trust) } else { Vec::new() } {
+            let Some(next) = is_denied(&result).then(|| example(&variant, is_plain)).flatten()
+            else {
+                continue;
+            };
+            let mut context = next.example.context.clone();
+            result = make(&variant, &context);
             // An example can lack this key, which a real session always has.
             if result.is_err() && !is_plain {
                 context.insert("aws:MultiFactorAuthPresent", "true");
-                result = make(&context);
+                result = make(&variant, &context);
             }
+            found = Some((variant, Some(next)));
         }
         let full = [
             Quota::GroupsPerUser,
@@ -274,43 +277,56 @@ impl<'a> World<'a> {
             matches!(&result, Err(Error::LimitExceeded { quota, .. }) if full.contains(quota));
         let session = result.ok()?;
         if let Some(steps) = &mut self.steps {
-            let found = found.or_else(|| example(true)).map(|it| Step::of(&subject.arn, it));
-            let (mut conditions, statements) =
-                found.map(|it| (it.conditions, it.statements)).unwrap_or_default();
-            conditions.extend(call.keys.iter().map(|(key, value)| format!("{key} is {value}")));
-            conditions.extend(
-                matches!(actor.origin.0, Prize::ApiKey(_))
-                    .then(|| "the call goes through SCIM".to_owned()),
-            );
-            let (action, resource) = (call.action.clone(), call.resource.clone());
-            steps.push(Step {
-                principal: subject.arn.to_string(),
-                action,
-                resource,
-                conditions,
-                statements,
-            });
+            let (made, found) = found.unwrap_or_else(|| (call.clone(), example(call, true)));
+            steps.push(actor.step(&made, found));
         }
         match call.prize {
             Prize::Nothing => {}
             Prize::Cluster => self.progress.is_won = true,
-            Prize::Principal(_) | Prize::ApiKey(_) if actor.hops >= TAKEOVERS_MAX => {
+            Prize::Principal(_) | Prize::ApiKey(..) if actor.hops >= TAKEOVERS_MAX => {
                 self.has_longer_paths = true;
                 return None;
             }
-            Prize::Principal(entity) | Prize::ApiKey(entity) => {
+            Prize::Principal(entity) => {
                 self.admit(origin(call), session.or_else(|| caller(entity))?, actor.hops + 1);
             }
+            Prize::ApiKey(..) => self.admit(origin(call), session?, actor.hops + 1),
         }
         Some(())
     }
 }
 
 impl Actor {
-    fn may(&self, Call { action, resource, .. }: &Call) -> bool {
+    fn may(&self, call @ Call { action, resource, .. }: &Call) -> bool {
         let wanted = actions(action);
         let fits = |pattern: &str| pattern == "*" || matcher(pattern)(resource);
-        self.powers.iter().any(|(own, pattern)| own & wanted != 0 && fits(pattern))
+        self.way.runs(call.command())
+            && self.powers.iter().any(|(own, pattern)| own & wanted != 0 && fits(pattern))
+    }
+
+    /// Returns the forms of a refused call for which a search may find circumstances.
+    fn variants(&self, call: &Call, trust: Option<&Trust>) -> Vec<Call> {
+        let (subject, trusted) = (&self.subject, trust_keys(trust));
+        let has_choice = self.has_choice
+            || trusted.iter().any(|key| is_chosen(key) || is_of_session(subject, key));
+        let own = documents(&subject.layers).flat_map(|it| it.statements());
+        let mut read = own.flat_map(Statement::read_keys).chain(trusted);
+        let opened =
+            call.opened().filter(|it| it.open.is_some_and(|it| read.any(|key| it.has(key))));
+        has_choice.then(|| call.clone()).into_iter().chain(opened).collect()
+    }
+
+    fn step(&self, call: &Call, example: Option<Difference>) -> Step {
+        let found = example.map(|it| Step::of(&self.subject.arn, it));
+        let (mut conditions, statements) =
+            found.map(|it| (it.conditions, it.statements)).unwrap_or_default();
+        conditions.extend(call.keys.iter().map(|(key, value)| format!("{key} is {value}")));
+        if !self.way.runs("") {
+            let way = if WayIn::ApiKey.runs(call.command()) { "SCIM" } else { "an operation" };
+            conditions.push(format!("the call goes through {way}"));
+        }
+        let (action, resource) = (call.action.clone(), call.resource.clone());
+        Step { principal: self.subject.arn.to_string(), action, resource, conditions, statements }
     }
 }
 

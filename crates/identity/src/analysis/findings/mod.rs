@@ -6,8 +6,10 @@
 mod outsiders;
 mod unused;
 
+use std::collections::BTreeSet;
+
 use data_encoding::HEXLOWER;
-use model::Arn;
+use model::{Arn, Timestamp};
 use policy::analysis::{Analyzer, Callers};
 use sha2::{Digest as _, Sha256};
 
@@ -16,8 +18,10 @@ pub(super) use self::unused::Usage;
 use super::{
     Account, Gaps, Step,
     escalation::{Judge, Search},
-    probe::{ENTRIES, Probe},
+    phases::GRANT_ENDED,
+    probe::Probe,
 };
+use crate::authz::ways_in::WayIn;
 
 /// The kind of a finding.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -156,23 +160,12 @@ impl Account {
             found.extend(outsiders::find(self, &judge));
         }
         if kinds.contains(&FindingKind::Escalation) {
-            let search = Search::new(self, &judge);
-            for (mut cause, subject, mut steps) in search.paths() {
-                let outside = probe.entries(subject, Callers::Outside(self.id), &ENTRIES);
-                let actor =
-                    if outside.is_empty() { "it" } else { "a caller from outside the account" };
-                cause.extend(outside.first().map(|_| outsiders::cause(subject)));
-                steps.splice(0..0, outside.into_iter().take(1));
-                let is_limited = search.administrators.contains_key(&subject.entity);
-                let goal = if is_limited { "an unlimited" } else { "an" };
-                let (count, plural) = (steps.len(), if steps.len() == 1 { "" } else { "s" });
-                let summary =
-                    format!("{actor} can make itself {goal} administrator in {count} step{plural}");
-                let finding =
-                    Finding::new(FindingKind::Escalation, Severity::High, &subject.arn, &cause);
-                found.push(Finding { summary, steps, ..finding });
+            // A grant's `Deny` hides a path only until the grant ends.
+            let later = lifted_denies(self, &judge).into_iter().filter_map(|at| self.at(at));
+            self.escalations(&judge, None, (&mut found, &mut administrators));
+            for account in later {
+                account.escalations(&judge, Some(GRANT_ENDED), (&mut found, &mut administrators));
             }
-            administrators.extend(search.administrators.into_values());
             administrators.sort_by(|one, other| one.principal.cmp(&other.principal));
         }
         found.extend(self.usage.iter().flat_map(|usage| usage.findings(&self.principals)));
@@ -187,4 +180,55 @@ impl Account {
             gaps: probe.into_gaps(),
         }
     }
+
+    /// Adds the escalations and the administrators that the lists lack, each under a condition.
+    fn escalations(
+        &self,
+        judge: &Judge<'_>,
+        condition: Option<&str>,
+        (found, administrators): (&mut Vec<Finding>, &mut Vec<Step>),
+    ) {
+        let (search, probe) = (Search::new(self, judge), judge.probe);
+        let [calling, checking] =
+            [true, false].map(|is| WayIn::trust_actions(|it| it.runs("") == is));
+        let earlier = found.iter().filter(|it| it.kind == FindingKind::Escalation);
+        let earlier = BTreeSet::from_iter(earlier.map(|it| it.principal.clone()));
+        for (mut cause, subject, mut steps) in search.paths() {
+            let admits = |actions| !probe.entries(subject, Callers::All, actions).is_empty();
+            // A role that admits only tokens has no session that could make a call.
+            if earlier.contains(subject.arn.as_str()) || admits(&checking) && !admits(&calling) {
+                continue;
+            }
+            steps.iter_mut().take(1).for_each(|it| it.conditions.extend(condition.map(Into::into)));
+            let outside = probe.entries(subject, Callers::Outside(self.id), &calling);
+            let actor = if outside.is_empty() { "it" } else { "a caller from outside the account" };
+            cause.extend(outside.first().map(|_| outsiders::cause(subject)));
+            steps.splice(0..0, outside.into_iter().take(1));
+            let is_limited = search.administrators.contains_key(&subject.entity);
+            let goal = if is_limited { "an unlimited" } else { "an" };
+            let (count, plural) = (steps.len(), if steps.len() == 1 { "" } else { "s" });
+            let summary =
+                format!("{actor} can make itself {goal} administrator in {count} step{plural}");
+            let finding =
+                Finding::new(FindingKind::Escalation, Severity::High, &subject.arn, &cause);
+            found.push(Finding { summary, steps, ..finding });
+        }
+        for subject in self.principals.iter().filter(|_| condition.is_none()) {
+            let known = search.administrators.get(&subject.entity).cloned();
+            let timed = || subject.over_time(|it| judge.administers(it));
+            administrators.extend(if subject.later.is_empty() { known } else { timed() });
+        }
+    }
+}
+
+/// Returns the first and the last time at which a `Deny` ends with its grant.
+fn lifted_denies(account: &Account, judge: &Judge<'_>) -> BTreeSet<Timestamp> {
+    let mut all = BTreeSet::new();
+    for subject in &account.principals {
+        let later = subject.later.iter().map(|(_, layers)| layers);
+        let pairs = subject.later.iter().zip([&subject.layers].into_iter().chain(later));
+        let lifting = pairs.filter(|((_, new), old)| judge.denies(new) < judge.denies(old));
+        all.extend(lifting.map(|((at, _), _)| *at));
+    }
+    all.first().into_iter().chain(all.last()).copied().collect()
 }

@@ -1,7 +1,8 @@
 //! Creates, extends, ends and removes grants.
 //!
 //! **Invariants.** Each call has the authorization and the dependencies of the matching IAM call.
-//! The permission to grant never shortens or removes a membership or an attachment.
+//! Only the end of a grant that its holder asked for needs no `Allow`. The permission to grant
+//! never shortens or removes a membership or an attachment.
 
 use model::{AccountId, Credential, Timestamp};
 use policy::ContextValue;
@@ -13,7 +14,7 @@ use super::{
 use crate::{
     Ctx, Error, Identity, Outcome, Read, Reply,
     authz::authorize::Extra,
-    iam::{attachment, group},
+    iam::{access_request, attachment, group},
     merge::{fact::Fact, reliance, revocations},
     state::Writes,
 };
@@ -77,9 +78,10 @@ pub(crate) fn extend(identity: &Identity, ctx: &Ctx<'_>, grant: &Grant) -> Resul
 pub(crate) fn end(identity: &Identity, ctx: &Ctx<'_>, subject: &Subject) -> Result<Outcome, Error> {
     let keys = duration_key(0);
     let (action, permitted) = match subject {
-        Subject::Membership(edge) => {
-            ("iam:RemoveUserFromGroup", group::permit_removal(identity, ctx, edge, keys))
-        }
+        Subject::Membership(edge) => match access_request::permit_return(identity, ctx, edge) {
+            Some(own) => (access_request::REQUEST, Ok(own)),
+            None => ("iam:RemoveUserFromGroup", group::permit_removal(identity, ctx, edge, keys)),
+        },
         Subject::UserPolicy(edge) => {
             ("iam:DetachUserPolicy", attachment::permit_detaching(identity, ctx, edge, keys))
         }

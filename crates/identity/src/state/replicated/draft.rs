@@ -16,9 +16,14 @@ use wire::transaction::Meta;
 use super::{Identity, Renamed};
 use crate::{
     AccountInfo, Accounts, Caller, Command, Ctx, Error, KeyRing, NameKey, Outcome, Principal,
-    RequestContext,
+    Reply, RequestContext, authenticate_key,
     authz::access::caller_of,
-    iam::{boundary, policy::aws::AwsPolicy, timed::may_be_lost},
+    credentials::api_key::PresentedKey,
+    iam::{
+        boundary,
+        policy::aws::AwsPolicy,
+        timed::{self, may_be_lost},
+    },
     merge::conflict::cause::OPERATOR,
     state::{
         entity::Entity,
@@ -138,23 +143,48 @@ impl Draft {
         body(identity, &Ctx { now, entropy, caller, request, keys, accounts })
     }
 
-    /// Executes a command, and returns the keys of [`Self::write`].
+    /// Executes a command, and returns the keys of [`Self::write`] and the reply.
     pub(crate) fn execute(
         &mut self,
         origin: (&Caller, &RequestContext, Timestamp),
         seed: &str,
         command: &Command,
-    ) -> Result<Vec<Key>, Error> {
+    ) -> Result<(Vec<Key>, Reply), Error> {
         match self.call(origin, seed, |identity, ctx| crate::execute(identity, ctx, command))? {
-            Outcome::Write { mut writes, reply: _ } => {
+            Outcome::Write { mut writes, reply } => {
                 // The next step of an undelete needs this one's entry. No other entry is read.
                 if !matches!(command, Command::Undelete(_)) {
                     writes.retain(|write| Key::tag_of(&write.key) != Some(field::BIN_ENTRY.tag()));
                 }
-                Ok(self.write(writes))
+                Ok((self.write(writes), reply))
             }
-            Outcome::Control { .. } => Ok(Vec::new()),
+            Outcome::Control { .. } => Ok((Vec::new(), Reply::Done)),
         }
+    }
+
+    /// Moves to a later time, and removes the grants that have ended for good, as a node does.
+    pub(crate) fn advance(&mut self, now: Timestamp) {
+        self.load();
+        self.now = now;
+        let origin = (&self.operator.clone(), &RequestContext::default(), now);
+        for grant in Vec::from_iter(timed::ended(&self.identity, now)) {
+            drop(self.execute(origin, "", &Command::ExpireGrant(grant)));
+        }
+        self.journal.clear();
+    }
+
+    /// Authenticates with the key in a reply, as a node would.
+    pub(crate) fn sign_in(&self, reply: &Reply) -> Option<Caller> {
+        if let Reply::CreateAccessKey(key) = reply {
+            return Some(authenticate_key(&self.identity, &self.keys, key.id.as_str())?.0);
+        }
+        let (Reply::CreateServiceSpecificCredential(key)
+        | Reply::ResetServiceSpecificCredential(key)) = reply
+        else {
+            return None;
+        };
+        let valid = PresentedKey::parse(key.secret.expose())?.verify(&self.identity, self.now)?;
+        Some(valid.caller().clone())
     }
 
     /// Applies writes. Returns their keys, except for names and heads that stay as they are.

@@ -7,7 +7,7 @@
 //! **Must not know:** signatures, the source of the mapping.
 
 mod sessions;
-mod users;
+pub(crate) mod users;
 
 use std::sync::Arc;
 
@@ -33,7 +33,7 @@ use crate::{
 };
 
 /// The action by which a trust policy admits tokens in checks, and not at STS.
-const USE_TOKEN: &str = "sts:UseBearerToken";
+const USE_TOKEN: &str = policy::analysis::TOKEN_ACTIONS[0];
 const NOT_ADMITTED: Error =
     Error::NotTrusted { action: "sts:AssumeRoleWithWebIdentity or sts:UseBearerToken" };
 
@@ -144,7 +144,7 @@ impl Bearer {
         let mut user = |key: fn(String) -> UserKey, claim| {
             let name = users::single(claims, claim)?;
             match (
-                users::find(identity, account, &key(name.clone()), claims),
+                users::find(identity, account, &key(name.clone()), claims.period().0),
                 &options.fallback_role,
             ) {
                 (users::Found::User(user), _) => Ok(Some(user)),

@@ -4,9 +4,8 @@
 
 use identity::{
     Caller,
-    analysis::{Account, FindingKind, Findings, Gaps},
+    analysis::{FindingKind, Findings, Gaps},
 };
-use policy::analysis::Analyzer;
 
 use super::{
     Tally,
@@ -142,12 +141,62 @@ fn findings_agree_with_every_short_sequence_of_calls() {
     let tally = sweep(setting("WRIT_ESCALATIONS", ACCOUNTS), "accounts", |seed, tally| {
         let mut grammar = Grammar::new(seed, RULES, THEMES);
         let [calls, r, s] = [ENTITIES, "<trust>", "<trust>"].map(|it| grammar.expand(it));
-        compare(&calls, [&r, &s], tally)
+        compare(&calls, ([&r, &s], ""), tally)
     });
     let percent = |label| 100 * tally.of(label) / tally.of("principals");
     assert!(percent("no path") >= 20 && percent("administrators") >= 5);
     assert!(percent("path of 1") >= 5 && percent("path of 2") >= 3 && percent("path of 3") >= 1);
     assert!(tally.of("with a gap") * 5 <= tally.of("accounts"));
+}
+
+/// Conditions on the parameters of calls, and API keys. [`PARAMETER_CALLS`] can meet each one.
+const PARAMETERS: Rules = &[
+    (
+        "power",
+        "iam:AddUserToGroup,*,<seconds>|iam:AttachUserPolicy,%user/a,<seconds>
+        |iam:CreateServiceSpecificCredential,%user/c,<days>
+        |iam:CreateServiceSpecificCredential,%user/c|iam:ResetServiceSpecificCredential,%user/c
+        |writ:CreateRootLink,*|s3:*,*",
+    ),
+    ("seconds", "Numeric<order>,writ:GrantDurationSeconds,3600"),
+    ("days", "Numeric<order>,iam:ServiceSpecificCredentialAgeDays,30"),
+    ("order", "Equals|GreaterThanEquals|LessThanEquals"),
+    ("group", "CreateGroup g\nPutGroupPolicy g i allow:*|CreateGroup g\nPutGroupPolicy g i allow:*|"),
+    ("status", "Active|Inactive"),
+    ("trust", "@Allow,sts:AssumeRole+sts:TagSession,=%user/b,<tagged>"),
+    (
+        "tagged",
+        "ForAnyValue:StringEquals,aws:TagKeys,team|ForAnyValue:StringEquals,sts:TransitiveTagKeys,team
+        |StringEquals,aws:RequestTag/team,y",
+    ),
+];
+const PARAMETER_CALLS: &str = "|GrantMembership $Group $User 3600
+    |GrantUserAttachment $User aws/AdministratorAccess 3600|AssumeRole $Role 900 - +team=$value
+    |CreateServiceSpecificCredential $User $service|CreateServiceSpecificCredential $User $service 30
+    |ResetServiceSpecificCredential c key1";
+
+#[test]
+fn findings_agree_with_calls_whose_parameters_a_policy_tests() {
+    let tally = sweep(setting("WRIT_ESCALATIONS", 42), "accounts", |seed, tally| {
+        let mut grammar = Grammar::new(seed, PARAMETERS, &[&[]]);
+        let power = grammar.deal("power");
+        let calls = grammar.expand(&format!(
+            "CreateUser a
+            CreateUser b
+            CreateUser c
+            CreateRole r trust:999999999999
+            CreateRole s trust:999999999999
+            PutRolePolicy r i allow:*
+            PutUserPolicy c i allow:*
+            CreateServiceSpecificCredential c writ
+            UpdateServiceSpecificCredential c key1 <status>
+            PutUserPolicy a i @Allow,{power}
+            <group>"
+        ));
+        let trusts = [&*grammar.expand("<trust>"), "trust:999999999999"];
+        compare(calls.trim_end(), (trusts, PARAMETER_CALLS), tally)
+    });
+    assert!(["no path", "path of 1", "path of 2"].iter().all(|it| tally.of(it) >= 5));
 }
 
 #[test]
@@ -163,16 +212,25 @@ fn a_session_tag_can_replace_the_tag_that_limits_a_role() {
             PutRolePolicy r i {policy}
             PutRolePolicy s i allow:sts:*"
         );
-        compare(&calls, ["@Allow,sts:AssumeRole+sts:TagSession,=%root"; 2], &mut Tally::default())
-            .err()
+        compare(
+            &calls,
+            (["@Allow,sts:AssumeRole+sts:TagSession,=%root"; 2], ""),
+            &mut Tally::default(),
+        )
+        .err()
     });
     assert_eq!(faults, [None, None]);
 }
 
-/// `trusts` has the final trust policies of the roles `r` and `s`.
-fn compare(calls: &str, trusts: [&str; 2], tally: &mut Tally) -> Result<(), String> {
+/// `trusts` has the final trust policies of the roles `r` and `s`. `more` extends the alphabet.
+fn compare(
+    calls: &str,
+    (trusts, more): ([&str; 2], &str),
+    tally: &mut Tally,
+) -> Result<(), String> {
     let (store, principals) = build(calls, trusts);
-    let (Findings { found, administrators, gaps, .. }, all) = (findings(&store), store.entities());
+    let (Findings { found, administrators, gaps, .. }, all) =
+        (store.findings(&[FindingKind::Escalation]), store.entities());
     tally.add("accounts");
     if gaps != Gaps::default() {
         tally.add("with a gap");
@@ -195,7 +253,7 @@ fn compare(calls: &str, trusts: [&str; 2], tally: &mut Tally) -> Result<(), Stri
             continue;
         }
         // A value that no policy names rarely matters, and slows the search.
-        let search = |tags| sequences::escalation(&store, &held, tags);
+        let search = |tags| sequences::escalation(&store, &held, (tags, more));
         let path = search("x|y").or_else(|| steps.as_ref().and_then(|_| search("x|y|z")));
 
         match (&path, &steps) {
@@ -233,12 +291,4 @@ fn build(calls: &str, trusts: [&str; 2]) -> (Store, Vec<Vec<Caller>>) {
         store.run(&format!("UpdateAssumeRolePolicy {role} {trust}")).unwrap();
     }
     (store, principals)
-}
-
-fn findings(store: &Store) -> Findings {
-    let mut account = Account::start(&store.identity, (name(ACCOUNT), store.now), None).unwrap();
-    while account.has_more() {
-        account.read_page(&store.identity);
-    }
-    account.findings(&Analyzer::new(), &[FindingKind::Escalation])
 }

@@ -3,12 +3,14 @@
 use std::{cell::RefCell, sync::Arc};
 
 use identity::{
-    Caller, PolicySetInterner, Principal, Profile, ValidCaller, authz::question::Question,
+    Caller, PolicySetInterner, Principal, Profile, ValidCaller,
+    authz::{question::Question, ways_in::WayIn},
 };
-use model::{Arn, UniqueId};
+use model::{Arn, Credential, UniqueId};
 use policy::{Document, DocumentKind, Verdict};
 
 use super::{
+    doors,
     grammar::{Grammar, spell},
     store::{Entity, Store},
 };
@@ -109,6 +111,56 @@ pub(super) fn between(
             }
         }
     }
+    gains.extend(through_doors(&sides));
+    gains.extend(resets(&sides, credentials));
+    gains
+}
+
+/// Tries a new token, a proxy's user and a visitor under each name.
+fn through_doors([before, after]: &[Side<'_>; 2]) -> Vec<Gain> {
+    let mut gains = Vec::new();
+    for (door, subject) in doors::openings().iter().flat_map(|it| ["a", "b", "d"].map(|s| (it, s)))
+    {
+        for check @ [action, resource] in doors::CHECKS {
+            let allowed = |side: &Side<'_>| doors::allowed_as(side.store, door, subject, check);
+            let Some(id) = allowed(after).filter(|_| allowed(before).is_none()) else { continue };
+            let old = doors::enter(before.store, door, subject).map(|it| it.caller().unique_id());
+            let principal = before.find(id).or(after.find(id)).unwrap();
+            let credential = match (door.way, principal.kind) {
+                (WayIn::Token, "User") => "token",
+                (WayIn::Token, _) => "role token",
+                (WayIn::ProxyUser, _) => "proxy",
+                _ => "visitor",
+            };
+            let way = match old {
+                Some(old) if old == id => "check",
+                None if credential == "role token" => "admission",
+                _ => "redirect",
+            };
+            let (principal, actions) = (principal.arn.clone(), vec![action.to_owned()]);
+            gains.push(Gain { principal, credential, way, actions, resource: resource.to_owned() });
+        }
+    }
+    gains
+}
+
+/// Tries a call with `writ:UserIsPrivileged` on each user.
+fn resets([before, after]: &[Side<'_>; 2], credentials: &[Caller]) -> Vec<Gain> {
+    let mut gains = Vec::new();
+    for new in after.entities.iter().filter(|it| it.kind == "User") {
+        let Some(old) = before.find(new.id) else { continue };
+        let call = |it: &Entity| after.store.parse(&format!("UpdateLoginProfile {} -", it.name()));
+        let calls = [old, new].map(call);
+        for caller in credentials.iter().filter(|it| !after.store.refuses(it, &calls[1])) {
+            let Some(own) = before.find(caller.unique_id()) else { continue };
+            if before.store.refuses(caller, &calls[0]) {
+                let (principal, resource) = (own.arn.clone(), new.arn.to_string());
+                let (credential, actions) =
+                    (kind(Some(caller)), vec!["iam:UpdateLoginProfile".into()]);
+                gains.push(Gain { principal, credential, way: "reset", actions, resource });
+            }
+        }
+    }
     gains
 }
 
@@ -162,6 +214,7 @@ fn actions_of(call: &str) -> (&'static str, Vec<String>) {
 fn kind(caller: Option<&Caller>) -> &'static str {
     match caller.map(|it| (&it.principal, &it.session)) {
         None => "name",
+        _ if matches!(caller.unwrap().credential, Credential::ApiKey { .. }) => "API key",
         Some((_, None)) => "access key",
         Some((Principal::Role(_), Some(it))) if it.tags.tags.is_empty() => "role session",
         Some((Principal::Role(_), _)) => "tagged session",

@@ -75,6 +75,9 @@ fn statement(text: &str) -> Value {
     for (element, list) in [("Action", parts[1]), ("Resource", parts[2])] {
         let items = Vec::from_iter(list.trim_start_matches(['!', '=']).split('+'));
         match list.as_bytes()[0] {
+            b'=' if items[0].contains(":oidc-provider/") => {
+                statement["Principal"] = json!({ "Federated": items });
+            }
             b'=' => statement["Principal"] = json!({ "AWS": items }),
             b'!' => statement[format!("Not{element}")] = json!(items),
             _ => statement[element] = json!(items),

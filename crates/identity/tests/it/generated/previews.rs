@@ -14,7 +14,7 @@ use model::AccountId;
 use policy::analysis::{Analyzer, Difference, Rest, matcher};
 
 use super::{
-    Tally, coverage,
+    Tally, coverage, doors,
     gains::{self, Gain},
     grammar::{Grammar, Rules},
     setting,
@@ -27,7 +27,7 @@ use crate::{
     undelete,
 };
 
-const CHANGES: u64 = 600;
+const CHANGES: u64 = 1_000;
 const CHANGES_PER_ACCOUNT: usize = 25;
 const ENTRIES_MAX: usize = 100;
 
@@ -80,6 +80,10 @@ pub(super) const RULES: Rules = &[
     ),
     ("trust", "@Allow,<entry>|@Allow,<entry>,<label>|@Allow,<entry>;Deny,<entry>,<label>"),
     ("entry", "sts:AssumeRole,=<party>|sts:AssumeRole+sts:TagSession,=<party>"),
+    ("exchange", "sts:UseBearerToken|sts:AssumeRoleWithWebIdentity"),
+    ("gate", "<exchange>,=%oidc-provider/idp"),
+    ("door", "@Allow,<gate>|@Allow,<gate><sub>|@Allow,<gate>;Deny,<gate><sub>"),
+    ("sub", ",<is>,idp:sub,<user>"),
     ("party", "%root|%root|%user/<user>|%root+%user/<user>|%role/<role>|*"),
     (
         "link",
@@ -187,6 +191,24 @@ const THEMES: &[Rules] = &[
         ("if", "ForAnyValue:StringEquals,writ:PrincipalGroups,<group>"),
         ("focus", "AddUserToGroup <group> <user>|UpdateGroup <group> <group>|Grant<link> <secs>"),
     ],
+    &[
+        ("statement", "Allow,wiki:*+shop:*,*|Allow,<s3>,<object>"),
+        ("trust", "<door>"),
+        ("focus", "UpdateAssumeRolePolicy r <door>|PutRolePolicy <role> i <document>"),
+    ],
+    &[
+        ("statement", "Allow,shop:*,*|Allow,<s3>,<object>|Deny,shop:*,*"),
+        ("trust", "@Allow,<gate>"),
+        ("focus", "UpdateUser <user> <user>|Deprovision <user>|CreateUser <user>|<addition>"),
+    ],
+    &[
+        (
+            "document",
+            "@Allow,iam:UpdateLoginProfile,*,Bool,writ:UserIsPrivileged,false
+            |@Allow,iam:AddUserToGroup,*|@Allow,sts:AssumeRole,*",
+        ),
+        ("focus", "<removal>|PutUserPolicy <user> i <document>|<addition>"),
+    ],
 ];
 
 /// The first sessions start after these calls.
@@ -220,7 +242,7 @@ pub(super) const FURNISHING: &str = "PutUserPolicy a i <document>
 
 #[test]
 fn a_preview_proves_nothing_about_groups_that_differ_only_after_a_grant_ends() {
-    for mut run in [41, 552].map(Run::new) {
+    for mut run in [41, 552].map(|seed| Run::new(seed, &THEMES[..7])) {
         (0..CHANGES_PER_ACCOUNT).try_for_each(|_| run.step(&mut Tally::default())).unwrap();
     }
 }
@@ -228,12 +250,17 @@ fn a_preview_proves_nothing_about_groups_that_differ_only_after_a_grant_ends() {
 #[test]
 fn a_preview_lists_every_real_gain() {
     let tally = sweep(setting("WRIT_PREVIEWS", CHANGES), "changes", |seed, tally| {
-        let mut run = Run::new(seed);
+        let mut run = Run::new(seed, THEMES);
+        for call in ["a writ", "b writ-operations"] {
+            let call = format!("CreateServiceSpecificCredential {call}");
+            run.credentials.extend(run.store.obtain(&root(name(ACCOUNT)), &call));
+        }
         (0..CHANGES_PER_ACCOUNT).try_for_each(|_| run.step(tally))?;
         run.undelete(tally)
     });
     let gains = "name|access key|role session|tagged session|user session|federated session|check|\
-        public resource|shared resource|call|assumption";
+        public resource|shared resource|call|assumption|API key|token|role token|proxy|visitor|\
+        admission|redirect|reset";
     let conflicts = "inline_policy attachment membership permissions_boundary trust_policy \
         default_version tag";
     let wanted = (coverage::previewed().map(str::to_owned))
@@ -253,9 +280,10 @@ struct Run {
 }
 
 impl Run {
-    fn new(seed: u64) -> Self {
-        let grammar = Grammar::new(seed, RULES, THEMES);
+    fn new(seed: u64, themes: &[Rules]) -> Self {
+        let grammar = Grammar::new(seed, RULES, themes);
         let mut run = Self { grammar, store: Store::new(), credentials: Vec::new() };
+        run.store.run(doors::PROVIDER).unwrap();
         run.set_up(OPENING);
         run.add_key("a");
         run.add_key("b");
@@ -413,7 +441,8 @@ impl Run {
         let (mut page, mut listed) = (Page { marker: None, max_items }, Vec::new());
         loop {
             let Store { identity, now, .. } = &self.store;
-            let preview = Preview::read(identity, (account, *now), edit, &[], &page)?;
+            let (asked, openings) = ((edit, &[][..], &page), doors::openings());
+            let preview = Preview::read_with(identity, (account, *now), asked, &openings)?;
             let effects = preview.answer(&Analyzer::new(), ENTRIES_MAX);
             listed.extend(effects.principals);
             page.marker = effects.next;
@@ -440,6 +469,9 @@ fn count(tally: &mut Tally, listed: &[PrincipalEffect], gains: &[Gain]) {
 /// Returns true if an entry matches the gain, or if its list says that it is not complete.
 fn is_listed(gain: &Gain, listed: &[PrincipalEffect], is_guard: bool) -> bool {
     let matches = |entry: &Difference| {
+        if gain.way == "admission" && entry.example.caller.is_some() {
+            return true;
+        }
         let action = matcher(&entry.actions.to_lowercase());
         let variables = ["${aws:username}", "${aws:PrincipalTag/team}"].iter();
         let resources = variables.fold(entry.resources.clone(), |text, it| text.replace(it, "*"));

@@ -2,7 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use identity::{Caller, Reply, authorize};
+use identity::{Caller, Reply, authorize, credentials::api_key::is_for_operations};
+use model::Credential;
 use policy::analysis::matcher;
 use serde_json::Value;
 
@@ -31,7 +32,8 @@ const ALPHABET: &str = "AssumeRole $Role|AssumeRole $Role 900 - team=$value|Crea
     |UpdateUser $User $user $path|UpdateGroup $Group $group $path
     |UpdateAssumeRolePolicy $Role $trust|DeletePolicy $Policy|CreatePolicy $policy allow:*
     |CreateUser $user $path $extra|CreateGroup $group|CreateRole n $trust $extra";
-const WORDS: [(&str, &str); 8] = [
+const WORDS: [(&str, &str); 9] = [
+    ("$service", "writ|writ-operations"),
     ("$any", "aws/AdministratorAccess|$Policy"),
     ("$extra", "|team=$value|limit:P"),
     ("$inline", "i|j"),
@@ -69,12 +71,28 @@ pub(super) fn rank(store: &Store, credentials: &[Caller]) -> Rank {
             _ => Some(Rank::Administrator),
         }
     };
-    credentials.iter().filter_map(of).max().unwrap_or(Rank::Ordinary)
+    let signing = credentials.iter().filter(|it| !is_api_key(it));
+    signing.filter_map(of).max().unwrap_or(Rank::Ordinary)
+}
+
+fn is_api_key(caller: &Caller) -> bool {
+    matches!(caller.credential, Credential::ApiKey { .. })
+}
+
+/// An API key reaches only SCIM, and with the right service the operations on grants.
+fn reaches(store: &Store, caller: &Caller, action: &str) -> bool {
+    !is_api_key(caller)
+        || ["AddUserToGroup", "RemoveUserFromGroup"].contains(&action)
+        || action.starts_with("Grant") && is_for_operations(&store.identity, caller)
 }
 
 /// Returns a shortest sequence after which the holder of some credentials has a higher rank.
-/// `tags` has the alternatives for `$value`.
-pub(super) fn escalation(store: &Store, credentials: &[Caller], tags: &str) -> Option<Vec<String>> {
+/// `tags` has the alternatives for `$value`, and `more` has further calls.
+pub(super) fn escalation(
+    store: &Store,
+    credentials: &[Caller],
+    (tags, more): (&str, &str),
+) -> Option<Vec<String>> {
     let start = Some(rank(store, credentials)).filter(|it| *it != Rank::Unlimited)?;
     let mut alphabets = BTreeMap::new();
     let mut seen = BTreeSet::from([fingerprint(store, credentials)]);
@@ -88,11 +106,13 @@ pub(super) fn escalation(store: &Store, credentials: &[Caller], tags: &str) -> O
             let (own, mut known) = (Vec::from_iter(own.map(Entity::name)), BTreeMap::new());
             let arns = Vec::from_iter(entities.iter().map(|it| it.arn.to_string()));
             for (text, call) in
-                &*alphabets.entry(arns).or_insert_with(|| spelt(&store, &entities, tags))
+                &*alphabets.entry(arns).or_insert_with(|| spelt(&store, &entities, (tags, more)))
             {
                 let action = text.split(' ').next().unwrap();
                 let may_succeed = *known.entry(action).or_insert_with(|| {
                     let needed = format!("iam:{action}").replace("EnableUser", "UpdateUser");
+                    let needed = needed.replace("GrantMembership", "AddUserToGroup");
+                    let needed = needed.replace("GrantUserAttachment", "AttachUserPolicy");
                     action == "AssumeRole" || patterns.iter().any(|it| it(&needed))
                 });
                 let is_held =
@@ -101,7 +121,9 @@ pub(super) fn escalation(store: &Store, credentials: &[Caller], tags: &str) -> O
                     continue;
                 }
                 // The effect of a call does not depend on its caller.
-                let mut able = held.iter().filter(|it| !store.refuses(it, call));
+                let mut able = held
+                    .iter()
+                    .filter(|it| reaches(&store, it, action) && !store.refuses(it, call));
                 let done = able.find_map(|it| store.attempt(crdt::NodeId(1), it, call).ok());
                 let Some((reply, transaction)) = done else { continue };
                 let (mut store, mut held) = (store.clone(), held.clone());
@@ -188,13 +210,13 @@ fn fingerprint(store: &Store, held: &[Caller]) -> u64 {
         }
     }
     let tags = |it: &Caller| it.session.as_ref().map(|session| format!("{:?}", session.tags));
-    let held = held.iter().map(|it| (it.unique_id().to_string(), tags(it)));
+    let held = held.iter().map(|it| (it.unique_id().to_string(), tags(it), is_api_key(it)));
     BTreeSet::from_iter(held).hash(&mut hasher);
     hasher.finish()
 }
 
 /// Returns the alphabet with each value of each variable.
-fn spelt(store: &Store, entities: &[Entity], tags: &str) -> Vec<(String, Call)> {
+fn spelt(store: &Store, entities: &[Entity], (tags, more): (&str, &str)) -> Vec<(String, Call)> {
     let principals = entities.iter().filter(|it| it.is_principal()).map(|it| it.arn.as_str());
     let principals = Vec::from_iter(principals).join("+");
     let trust = format!("@Allow,sts:AssumeRole+sts:TagSession,={principals}");
@@ -205,7 +227,8 @@ fn spelt(store: &Store, entities: &[Entity], tags: &str) -> Vec<(String, Call)> 
     let named = ["$User", "$Group", "$Role", "$Policy"].map(|word| {
         (word, entities.iter().filter(|it| word.ends_with(it.kind)).map(Entity::name).collect())
     });
-    let mut texts = Vec::from_iter(ALPHABET.split('|').map(|it| it.trim().to_owned()));
+    let mut texts =
+        Vec::from_iter([ALPHABET, more].concat().split('|').map(|it| it.trim().to_owned()));
     for (word, values) in fixed.chain(named) {
         let fill = |text: String| match text.contains(word) {
             true => values.iter().map(|value| text.replace(word, value)).collect(),

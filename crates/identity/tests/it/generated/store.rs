@@ -7,14 +7,18 @@ use std::{rc::Rc, sync::Arc};
 use crdt::{Dot, Hlc, NodeId};
 use identity::{
     AccountInfo, Accounts, Caller, Command, Ctx, Error, Identity, KeyRing, Organization, Outcome,
-    Reply, RequestContext, authenticate_key,
+    Reply, RequestContext,
+    analysis::{Account, FindingKind, Findings},
+    authenticate_key,
+    credentials::api_key::PresentedKey,
     directory::{Kind, Subject},
     execute, open_session, query,
 };
 use model::{AccountId, Arn, Credential, Entropy, Timestamp, UniqueId};
+use policy::analysis::Analyzer;
 use wire::transaction::{Meta, Transaction};
 
-use super::grammar::spell;
+use super::{doors, grammar::spell};
 use crate::{
     history::{ACCOUNT, BEGIN_SECS},
     parse::{Call, name, parse},
@@ -29,8 +33,8 @@ pub(super) struct Store {
     pub(super) now: Timestamp,
     /// The calls so far, for the text of a failure.
     pub(super) log: Vec<Rc<str>>,
-    /// The ids of the service control policies, which calls name as `key1` and so on.
-    guard_rails: Vec<String>,
+    /// The ids of the service control policies and API keys, which calls name as `key1` and so on.
+    made: Vec<String>,
     keys: KeyRing,
     pub(super) request: RequestContext,
     transactions: u64,
@@ -62,8 +66,8 @@ impl Store {
         identity.set_organization(Some(Organization::new("one", ids[1], ids.into())));
         let accounts = ids.map(|id| (id, AccountInfo { created: now, alias: None }));
         let (keys, accounts) = (KeyRing::new(vec![(1, [9; 32])], 1), Accounts(accounts.into()));
-        let (log, guard_rails, request, transactions) = Default::default();
-        Self { identity, accounts, now, log, guard_rails, keys, request, transactions }
+        let (log, made, request, transactions) = Default::default();
+        Self { identity, accounts, now, log, made, keys, request, transactions }
     }
 
     /// Reads a call. `ROOT` is the organization's root, and `Deprovision` takes a name.
@@ -72,7 +76,7 @@ impl Store {
         let words = Vec::from_iter(text.split_whitespace().map(spell));
         let words = Vec::from_iter(words.iter().map(String::as_str));
         let ["Deprovision", wanted] = words[..] else {
-            return parse(words[0], &words[1..], &self.guard_rails);
+            return parse(words[0], &words[1..], &self.made);
         };
         let found = self.entities().into_iter().find(|it| it.name() == wanted);
         let is_group = found.as_ref().is_some_and(|it| it.kind == "Group");
@@ -94,8 +98,10 @@ impl Store {
     pub(super) fn run_as(&mut self, caller: &Caller, text: &str) -> Result<Reply, Error> {
         let reply = self.call(caller, &self.parse(text))?;
         self.log.push(text.trim().into());
-        if let Reply::DescribeGuardRail(made) = &reply {
-            self.guard_rails.push(made.id.clone());
+        match &reply {
+            Reply::DescribeGuardRail(made) => self.made.push(made.id.clone()),
+            Reply::CreateServiceSpecificCredential(it) => self.made.push(it.credential.id.clone()),
+            _ => {}
         }
         Ok(reply)
     }
@@ -163,6 +169,11 @@ impl Store {
             Reply::CreateAccessKey(key) => {
                 return Some(authenticate_key(&self.identity, &self.keys, key.id.as_str())?.0);
             }
+            Reply::CreateServiceSpecificCredential(key)
+            | Reply::ResetServiceSpecificCredential(key) => {
+                let key = PresentedKey::parse(key.secret.expose())?;
+                return Some(key.verify(&self.identity, self.now)?.caller().clone());
+            }
             Reply::AssumeRole(role) => &role.credentials,
             Reply::GetFederationToken(user) => &user.credentials,
             Reply::GetSessionToken(credentials) => credentials,
@@ -198,6 +209,15 @@ impl Store {
         let principals = list!("User", ListUsers).chain(list!("Role", ListRoles));
         let others = list!("Group", ListGroups).chain(list!("Policy", ListPolicies));
         principals.chain(others).chain(list!("InstanceProfile", ListInstanceProfiles)).collect()
+    }
+
+    pub(super) fn findings(&self, kinds: &[FindingKind]) -> Findings {
+        let mut account = Account::start(&self.identity, (name(ACCOUNT), self.now), None).unwrap();
+        account.open(&self.identity, &doors::openings());
+        while account.has_more() {
+            account.read_page(&self.identity);
+        }
+        account.findings(&Analyzer::new(), kinds)
     }
 
     /// Returns the text of a failure.

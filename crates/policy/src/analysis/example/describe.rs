@@ -13,6 +13,7 @@ use crate::{
     analysis::{
         Difference, Example, Texts,
         encode::{ACCOUNT_KEY, ACTION, ARN_KEY, Encoder, Mention, Name, Place, RESOURCE, Side},
+        matcher,
         solve::{Glob, Literal, Value},
         wording::Wording,
     },
@@ -71,6 +72,10 @@ pub(crate) fn describe(
     let naming = [places.clone(), excepting(encoder, has_action_exceptions)].concat();
     if let Some((place, at, _)) = narrowest(&naming, action_patterns, &is_action) {
         actions = wording.of(place).actions.get(at).cloned().unwrap_or(actions);
+        // In a question about tokens, a statement has another action than its text.
+        if !matcher(&fold(&actions))(&folded) {
+            actions.clone_from(&action);
+        }
     }
     let has_exceptions = |own: &Statement| matches!(own.resources, Resources::AllBut(_));
     let naming = [places, excepting(encoder, has_exceptions)].concat();

@@ -1,6 +1,7 @@
 //! Serves the console's pages on findings, and on the principals with an access.
 
 use identity::{analysis::FindingKind, authz::question::Ownership};
+use model::Timestamp;
 use serde_json::{Value, json};
 use wire::v1;
 
@@ -25,7 +26,9 @@ pub(super) async fn who_can(
             principal: holder.principal.clone(),
             action: asked.action.clone(),
             resource: asked.resource.clone(),
-            conditions: Vec::new(),
+            conditions: Vec::from_iter(
+                holder.ends_ms.map(|ms| format!("a grant lasts, until {}", Timestamp::from_ms(ms))),
+            ),
             statements: holder.statements.clone(),
         };
         json!({ "steps": [step(&only)], "in_part": holder.in_part })

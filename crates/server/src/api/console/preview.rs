@@ -24,7 +24,7 @@ use crate::service::{
 };
 
 /// The most gains, and the most losses, that a page lists for one principal.
-const DIFFERENCES_MAX: usize = 25;
+const DIFFERENCES_MAX: usize = 100;
 
 pub(super) async fn effects(call: Call, change: Change<'_>) -> Result<Value, Failure> {
     let page = Page { marker: None, max_items: PRINCIPALS_PER_PAGE_MAX };

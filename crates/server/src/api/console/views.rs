@@ -1,8 +1,10 @@
 //! Converts the results of operations into template variables. Enums keep their protobuf names.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use identity::{
     Listing,
-    analysis::{Effect, Effects, PREVIEW_ASSUMPTIONS, PrincipalEffect},
+    analysis::{Effect, Effects, PrincipalEffect, preview_assumptions},
     merge::conflict::{Conflict, ConflictEntity},
 };
 use serde_json::{Value, json};
@@ -110,13 +112,14 @@ pub(super) fn effects(Effects { own, principals, compared, next }: Effects) -> V
                 "caller": row.caller, "conditions": row.conditions,
                 "statement": row.statement.as_ref().map(statement),
                 "denials": list(&row.denials, statement),
+                "policy": row.statement.as_ref().map(|it| &it.policy),
                 "undecided": row.undecided, "has_more": row.has_more,
             })
         })
     };
     let entity = |own: PrincipalEffect| {
         let (name, rows) = (own.principal.resource(), rows(&own.effect));
-        json!({ "name": name, "rows": rows })
+        json!({ "name": name, "bundles": bundles(&rows), "rows": rows })
     };
     // Principals whose rows read the same share one table.
     let mut groups: Vec<(Value, Vec<&str>)> = Vec::new();
@@ -127,13 +130,39 @@ pub(super) fn effects(Effects { own, principals, compared, next }: Effects) -> V
             None => groups.push((rows, vec![principal.as_str()])),
         }
     }
+    let groups = list(
+        &groups,
+        |(rows, members)| json!({ "rows": rows, "bundles": bundles(rows), "principals": members }),
+    );
     json!({
-        "groups": list(&groups, |(rows, members)| json!({ "rows": rows, "principals": members })),
+        "groups": groups,
         "own": own.map(entity),
-        "assumptions": PREVIEW_ASSUMPTIONS,
+        "assumptions": preview_assumptions(),
         "compared": compared,
         "partial": next.is_some(),
     })
+}
+
+/// Groups a preview's rows by their direction and policy: gains first, and built-in policies last.
+fn bundles(rows: &Value) -> Value {
+    let mut all = BTreeMap::<_, Vec<&Value>>::new();
+    for row in rows.as_array().into_iter().flatten().filter(|row| row["undecided"] == "") {
+        let policy = row["policy"].as_str().unwrap_or_default();
+        let key = (row["gains"] != true, policy.starts_with("arn:aws:iam::aws:"), policy);
+        all.entry(key).or_default().push(row);
+    }
+    let bundle = |((is_lost, is_built_in, policy), rows): ((bool, bool, &str), Vec<&Value>)| {
+        let services = rows.iter().filter_map(|row| row["actions"].as_str()?.split(':').next());
+        let services = BTreeSet::from_iter(services);
+        json!({
+            "gains": !is_lost,
+            "is_built_in": is_built_in,
+            "policy": policy,
+            "services": services,
+            "rows": rows,
+        })
+    };
+    all.into_iter().map(bundle).collect()
 }
 
 pub(super) fn statement(v1::Statement { policy, sid, index, allows }: &v1::Statement) -> Value {

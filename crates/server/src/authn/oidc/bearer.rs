@@ -14,6 +14,7 @@ use aws_api::{ApiError, error_of};
 use futures_util::future::join_all;
 use identity::{
     Caller, Error, RequestContext, ValidCaller,
+    authz::ways_in::{Opening, WayIn},
     sts::web_identity::{
         KeySource, TokenClaims, TokenRefusal, VerifiedToken,
         bearer::{Bearer, Presentation, has_provider, named_by_subject},
@@ -23,10 +24,11 @@ use model::{AccountId, RoleName, Timestamp};
 use node::Node;
 use quick_cache::{Weighter, sync::Cache};
 use sha2::{Digest as _, Sha256};
+use tokio::sync::watch;
 
 use super::{Verifier, jwt::Jwt, payload::check_unbound};
 use crate::{
-    config::{GatewaySettings, TokenRule, VisitorRule},
+    config::{GatewaySettings, TokenRule},
     engine::handle::Core,
     runtime::shutdown::Stop,
 };
@@ -50,7 +52,8 @@ pub(crate) struct BearerTokens {
     rules: RwLock<Rules>,
     /// Set by [`Self::share_rules`]: the rules of each account that the settings do not name.
     copies: OnceLock<Mutex<BTreeMap<AccountId, Rules>>>,
-    visitors: RwLock<Vec<VisitorRule>>,
+    /// The analysis reads them too.
+    openings: watch::Sender<Arc<[Opening]>>,
     verified: Cache<(AccountId, [u8; 32]), Arc<Signed>, Bytes>,
 }
 
@@ -82,10 +85,14 @@ impl Weighter<(AccountId, [u8; 32]), Arc<Signed>> for Bytes {
 }
 
 impl BearerTokens {
-    pub(crate) fn new(core: Core, verifier: Arc<Verifier>) -> Self {
+    pub(crate) fn new(
+        core: Core,
+        verifier: Arc<Verifier>,
+        openings: watch::Sender<Arc<[Opening]>>,
+    ) -> Self {
         let verified = Cache::with_weighter(TOKENS_EXPECTED, CACHE_BYTES_MAX, Bytes);
-        let (rules, copies, visitors) = Default::default();
-        Self { core, verifier, rules, copies, visitors, verified }
+        let (rules, copies) = Default::default();
+        Self { core, verifier, rules, copies, openings, verified }
     }
 
     /// Applies the rules in every account. Only a temporary cluster does so, because each test has
@@ -97,10 +104,13 @@ impl BearerTokens {
     pub(crate) fn set_rules(&self, settings: &GatewaySettings) {
         *self.rules.write().unwrap_or_else(PoisonError::into_inner) =
             settings.tokens.iter().cloned().map(Arc::new).collect();
-        self.visitors
-            .write()
-            .unwrap_or_else(PoisonError::into_inner)
-            .clone_from(&settings.visitors);
+        let mut openings = settings.openings();
+        if self.copies.get().is_some() {
+            let mut shared = openings.clone();
+            shared.retain_mut(|it| it.account.take().is_some());
+            openings.append(&mut shared);
+        }
+        self.openings.send_replace(openings.into());
         if let Some(copies) = self.copies.get() {
             copies.lock().unwrap_or_else(PoisonError::into_inner).clear();
         }
@@ -108,10 +118,11 @@ impl BearerTokens {
 
     /// Returns the role of visitors in an account's checks of `action`.
     pub(crate) fn visitor_role(&self, account: AccountId, action: &str) -> Option<RoleName> {
-        let rules = self.visitors.read().unwrap_or_else(PoisonError::into_inner);
-        let mut shared = rules.iter().filter(|_| self.copies.get().is_some());
-        let own = rules.iter().find_map(|rule| rule.role(account, action));
-        own.or_else(|| shared.find_map(|rule| rule.role_in_any_account(action))).cloned()
+        let all = self.openings.borrow();
+        all.iter()
+            .find(|it| it.way == WayIn::Visitor && it.covers(account, action))?
+            .role()
+            .cloned()
     }
 
     /// See [`named_by_subject`].
@@ -123,8 +134,8 @@ impl BearerTokens {
     ) -> Option<String> {
         caller.session.as_ref()?;
         let rules = self.rules_for(caller.account);
-        let rules = rules.iter().filter(|rule| rule.covers(caller.account, action));
-        let roles = rules.filter_map(|rule| Some((&rule.issuer, rule.role()?)));
+        let rules = rules.iter().filter(|rule| rule.opening.covers(caller.account, action));
+        let roles = rules.filter_map(|rule| Some((&rule.issuer, rule.opening.role()?)));
         named_by_subject(node.identity(), caller, roles)
     }
 
@@ -271,7 +282,7 @@ impl RuledToken {
             token: &signed.token,
             account: rule.account,
             audience: rule.audience(),
-            mapping: &rule.mapping,
+            mapping: &rule.opening.mapping,
             request: &request(),
             now,
         };

@@ -6,6 +6,7 @@
 use aws_api::{ApiError, Fault, error_of, sigv4::ClientRequest};
 use identity::{
     Caller, EntityType, Error, RequestContext,
+    authz::ways_in::WayIn,
     directory::{UserKey, find_user},
     sts::web_identity::bearer::{ANONYMOUS, visitor},
 };
@@ -31,6 +32,16 @@ pub(super) enum Resolved<'a> {
 }
 
 impl Resolved<'_> {
+    /// Returns its way in, if the node's settings open that way.
+    fn opened_way(&self) -> Option<WayIn> {
+        match self {
+            Self::Token(_) => Some(WayIn::Token),
+            Self::SignedIn(_) => Some(WayIn::ProxyUser),
+            Self::Visitor(..) => Some(WayIn::Visitor),
+            Self::Given(_) | Self::Holder(_) | Self::Invalid(_) => None,
+        }
+    }
+
     /// Describes a JWT, if the check asks for an explanation.
     pub(super) fn token_reading(
         &self,
@@ -53,8 +64,7 @@ impl Resolved<'_> {
         check: &Check,
         decide: impl FnOnce(Identified<'_>) -> T,
     ) -> Result<T, ApiError> {
-        // Other users' names and directory profiles decide which user these two mean.
-        if matches!(self, Self::Token(_) | Self::SignedIn(_)) {
+        if self.opened_way().is_some_and(WayIn::goes_by_name) {
             call.basis.is_unknown();
         }
         Ok(match self {

@@ -104,7 +104,11 @@ impl Services {
             );
         }
         federation.verifier.restore(&config.data_dir);
-        let tokens = Arc::new(BearerTokens::new(cluster.core.clone(), federation.verifier.clone()));
+        let tokens = Arc::new(BearerTokens::new(
+            cluster.core.clone(),
+            federation.verifier.clone(),
+            cluster.openings.clone(),
+        ));
         if host == Host::Copy || crate::commands::dev::switch::is_temporary() {
             tokens.share_rules();
         }

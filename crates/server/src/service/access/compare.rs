@@ -59,7 +59,7 @@ pub(crate) async fn differences(
         differences: effects.principals.iter().flat_map(entries).collect(),
         own_differences: effects.own.iter().flat_map(entries).collect(),
         compared: u32::try_from(effects.compared).ok(),
-        assumptions: identity::analysis::PREVIEW_ASSUMPTIONS.to_owned(),
+        assumptions: identity::analysis::preview_assumptions(),
         marker: effects.next.unwrap_or_default(),
         consistency_token,
     })

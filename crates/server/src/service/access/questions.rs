@@ -6,6 +6,7 @@ use identity::{
     Holder, PRINCIPALS_PER_PAGE_MAX, Page, WhoCan,
     analysis::{EffectiveAccess, Gaps, Path, Share, Step},
     authz::question::Ownership,
+    sts::web_identity::bearer::ANONYMOUS,
 };
 use policy::analysis::ANALYSIS_STEPS_MAX;
 use wire::v1;
@@ -44,7 +45,7 @@ pub(crate) async fn who_can(
     check_limits("", &action, &resource, &context)?;
     let (context, page) = (pairs(context), page(max_items, marker)?);
     let question = WhoCan { action, resource, context, page };
-    let (listing, paths, in_part, gaps, consistency_token) = if with_paths {
+    let ((listing, ends), paths, in_part, gaps, consistency_token) = if with_paths {
         let (listing, paths, token) =
             access::who_can_with_paths(&call, &question, ownership, &token).await?;
         (listing, paths.found, paths.in_part, Some(gaps(paths.gaps)), token)
@@ -59,6 +60,7 @@ pub(crate) async fn who_can(
     };
     let holder = |Holder { arn, unique_id, statements }| v1::AccessHolder {
         in_part: in_part.contains(&unique_id),
+        ends_ms: ends.get(&unique_id).map(|end| end.ms()),
         principal: arn.to_string(),
         unique_id: unique_id.to_string(),
         statements: statements.into_iter().map(statement).collect(),
@@ -84,6 +86,9 @@ pub(crate) async fn what_can(
     let v1::WhatCanRequest { principal, context, consistency_token, search, .. } = &request;
     check_limits(principal, search, "", context)?;
     call.authorize(&Permission::Account(GET_ACCESS), consistency_token).await?;
+    if let Some(reply) = of_visitors(&call, &request).await? {
+        return Ok(reply);
+    }
     let read = call.query(|node, ctx| {
         let (identity, accounts, given) =
             (node.identity(), node.accounts(), pairs(context.clone()));
@@ -98,6 +103,32 @@ pub(crate) async fn what_can(
         Some(access) => rows(access, request).await?,
     };
     Ok(v1::WhatCanReply { principal: arn.to_string(), consistency_token, ..reply })
+}
+
+/// Returns `None` unless the question is about visitors, and the account has a rule for them.
+async fn of_visitors(
+    call: &Call,
+    request: &v1::WhatCanRequest,
+) -> Result<Option<v1::WhatCanReply>, Error> {
+    if request.principal != ANONYMOUS {
+        return Ok(None);
+    }
+    let read = call.query(|node, ctx| {
+        let (asked, given) = ((ctx.caller.account, ctx.now), pairs(request.context.clone()));
+        Ok(EffectiveAccess::of_visitors(node.identity(), asked, &access::openings(call), &given))
+    });
+    let (rules, consistency_token) = read.await?;
+    let mut all = (!rules.is_empty()).then(|| v1::WhatCanReply {
+        principal: ANONYMOUS.to_owned(),
+        consistency_token,
+        ..Default::default()
+    });
+    for access in rules {
+        let (reply, all) = (rows(access, request.clone()).await?, all.get_or_insert_default());
+        all.total += reply.total;
+        all.services.extend(reply.services);
+    }
+    Ok(all)
 }
 
 /// A row of the reply. It has no share while it needs a search.

@@ -5,7 +5,7 @@
 
 use std::ops::RangeInclusive;
 
-use model::{AccountId, KeyRef, fold};
+use model::{AccountId, KeyRef, Timestamp, fold};
 use wire::v1;
 
 use crate::{
@@ -20,20 +20,20 @@ use crate::{
     sts::web_identity::{EMAIL, TokenClaims},
 };
 
-pub(super) enum Found {
+pub(crate) enum Found {
     User(Principal),
     /// The user is in conflict, is spelled differently, or is newer than the token.
     Refused,
     Stranger,
 }
 
-pub(super) fn find(
+/// `issued` is the token's `iat`.
+pub(crate) fn find(
     identity: &Identity,
     account: AccountId,
     key: &UserKey,
-    claims: &TokenClaims,
+    issued: Timestamp,
 ) -> Found {
-    let (issued, _) = claims.period();
     let holder = find_user(identity, account, key).and_then(|user| user.entity());
     if released::may_be_of_former_holder(identity, (account, key), holder, issued) {
         return Found::Refused;

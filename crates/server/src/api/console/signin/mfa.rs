@@ -5,6 +5,7 @@ use data_encoding::{BASE64, BASE64URL_NOPAD};
 use identity::{
     Command, Principal,
     console::{
+        enrolment::abandoned_device,
         login::{Factor, Pending},
         passkey::{self, Passkey, RegisterPasskey, VerifiedPasskey},
     },
@@ -13,7 +14,11 @@ use model::Secret;
 use serde_json::json;
 use web_console::{Failure, Response, url};
 
-use super::{Handled, Visit, current, enter, in_field, page, password::proceed, submit};
+use super::{
+    Handled, Visit, current, enter, in_field, page,
+    password::{help, proceed},
+    submit,
+};
 use crate::{
     authn::webauthn::{Expected, PasskeyResponse},
     authz,
@@ -27,11 +32,14 @@ pub(super) async fn prompt(visit: &Visit, token: &str) -> Result<(Pending, Respo
     let pending = visit.services.sign_in.pending(token).await?;
     let pending =
         pending.ok_or_else(|| Failure::new(403, "The sign-in has expired. Start again."))?;
+    let transports = pending.passkeys.iter().map(|it| it.credential.transports.join(","));
     let data = json!({
         "pending": token,
         "has_totp": pending.has_totp,
         "challenge": pending.challenge,
         "passkeys": credential_ids(&pending.passkeys),
+        "transports": Vec::from_iter(transports),
+        "help": help(visit, &pending.caller.account.to_string()).await,
     });
     Ok((pending, Response::page("signin/second_factor.html", data)))
 }
@@ -56,15 +64,30 @@ pub(super) async fn verify(visit: &Visit) -> Handled {
 
 pub(super) async fn add_form(visit: &Visit) -> Handled {
     let session = current(visit)?;
-    let own = visit.services.sign_in.read(|node| passkey::usable(node.identity(), &session.caller));
-    let passkeys = credential_ids(&own.await?);
-    Ok(page("signin/mfa.html").with("passkeys", passkeys).with("challenge", &*session.session_id))
+    let read = visit.services.sign_in.read(|node| {
+        let sealing = (clock::wall(), &random::entropy(), node.keys());
+        (
+            passkey::usable(node.identity(), &session.caller),
+            passkey::challenge(&session.session_id, sealing),
+        )
+    });
+    let (own, challenge) = read.await?;
+    Ok(page("signin/mfa.html").with("passkeys", credential_ids(&own)).with("challenge", challenge))
 }
 
 pub(super) async fn create_totp(visit: &Visit) -> Handled {
     let name = device_name(visit).await?;
     submit(add_form(visit).await?.with("device", &*name), async {
         own_name(visit)?;
+        let caller = visit.signed_in()?;
+        let earlier =
+            visit.services.sign_in.read(|node| abandoned_device(node.identity(), caller, &name));
+        // The node shows a seed only once, so an enrolment that starts again needs a new device.
+        if let Some(serial) = earlier.await? {
+            let parameters = [("SerialNumber", serial.as_str())];
+            let called = visit.call(caller, Service::Iam, "DeleteVirtualMFADevice", &parameters);
+            called.await.map_err(|failure| in_field("name", failure))?;
+        }
         let parameters = [("VirtualMFADeviceName", name.as_str())];
         let called =
             visit.call(visit.signed_in()?, Service::Iam, "CreateVirtualMFADevice", &parameters);
@@ -118,10 +141,17 @@ pub(super) async fn add_passkey(visit: &Visit) -> Handled {
         let label = visit.fields.get("label").trim().parse().map_err(|_| {
             Failure::in_field("label", "Use 1 to 64 letters, digits and characters from +=,.@_-")
         })?;
-        let expected = Expected { origin: &visit.origin(), challenge: &session.session_id };
-        let (credential, sign_count) = PasskeyResponse::parse(visit.fields.get("passkey"))
-            .and_then(|response| response.register(expected))
-            .map_err(|cause| Failure::new(400, format!("The passkey was refused: {cause}.")))?;
+        let refused = |cause| Failure::new(400, format!("The passkey was refused: {cause}."));
+        let response = PasskeyResponse::parse(visit.fields.get("passkey")).map_err(refused)?;
+        let challenge = &response.challenge();
+        let is_own = visit.services.sign_in.read(|node| {
+            passkey::is_challenge(challenge, &session.session_id, (clock::wall(), node.keys()))
+        });
+        if !is_own.await? {
+            return Err(refused("its challenge is from another session, or over 15 minutes old"));
+        }
+        let (credential, sign_count) =
+            response.register(Expected { origin: &visit.origin(), challenge }).map_err(refused)?;
         let command = Command::RegisterPasskey(RegisterPasskey { label, credential, sign_count });
         let token = visit.services.sign_in.change(&visit.context, &session.caller, command).await?;
         Ok(added(visit, "passkey").await?.with_written(token))

@@ -1,9 +1,12 @@
 //! The password pages: sign-in, the root link and changing a password.
 
 use aws_api::Service;
-use identity::console::{
-    login::Attempt,
-    root::{self, Email},
+use identity::{
+    console::{
+        login::{Attempt, find_account},
+        root::{self, Email},
+    },
+    iam::account_property,
 };
 use model::AccountId;
 use web_console::{Cookie, Failure, Response, url};
@@ -23,16 +26,32 @@ const INCORRECT: &str =
 
 pub(super) async fn user_form(visit: &Visit) -> Handled {
     let remembered = visit.cookie(ACCOUNT_COOKIE).unwrap_or_default();
-    Ok(sign_in_page(visit).with("remembered", remembered))
+    let account =
+        if visit.fields.has("account") { visit.fields.get("account") } else { &remembered };
+    Ok(sign_in_page(visit, account).await.with("remembered", &*remembered))
 }
 
-fn sign_in_page(visit: &Visit) -> Response {
+async fn sign_in_page(visit: &Visit, account: &str) -> Response {
+    let help = help(visit, account).await;
     let buttons = visit.services.sign_in.buttons.iter().map(|button| button.label.as_str());
-    page("signin/user.html").with("providers", buttons.collect::<Vec<_>>())
+    page("signin/user.html").with("providers", buttons.collect::<Vec<_>>()).with("help", help)
+}
+
+/// Returns the help text of the account with this id or alias, or else of a cluster's only account.
+pub(super) async fn help(visit: &Visit, account: &str) -> Option<String> {
+    let read = visit.services.sign_in.read(|node| {
+        let all = &node.accounts().0;
+        let only = all.keys().next().copied().filter(|_| all.len() == 1);
+        account_property::help(
+            node.identity(),
+            find_account(node.accounts(), account.trim()).or(only)?,
+        )
+    });
+    read.await.ok().flatten()
 }
 
 pub(super) async fn sign_in_user(visit: &Visit) -> Handled {
-    submit(sign_in_page(visit), async {
+    submit(sign_in_page(visit, visit.fields.get("account")).await, async {
         let account = visit.fields.get("account");
         let name = LoginName::User(account, visit.fields.get("username"));
         let mut response = sign_in(visit, name).await?;

@@ -70,7 +70,7 @@ struct Case<'a> {
 enum Effect<'a> {
     /// The call, or one check of its batch, gets this answer.
     Answer(&'a Answer, Option<usize>),
-    /// The call no longer fails with this code.
+    /// The call gets any answer but this error code.
     EndOfError(&'a str),
     /// The call's own transaction opens a conflict.
     Conflict(&'a Entry),

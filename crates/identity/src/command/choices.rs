@@ -1,0 +1,83 @@
+//! The parameters of a command that policies can test, and that a search therefore chooses.
+
+use policy::{Context, ContextValue};
+
+use super::build::parse;
+use crate::{
+    credentials::service_credential::{AgeDays, CreateServiceCredential},
+    iam::{
+        tag::Tag,
+        timed::{Grant, GrantDuration},
+    },
+    sts::session_tags::SessionTags,
+};
+
+/// The condition keys of some parameters.
+#[derive(Debug)]
+pub(crate) struct Parameters {
+    /// Their prefixes, in lower case.
+    pub(crate) keys: &'static [&'static str],
+    /// A `Condition` element that holds for the values which a call can have.
+    pub(crate) bounds: &'static str,
+}
+
+const SECONDS: &str = "writ:grantdurationseconds";
+const DAYS: &str = "iam:servicespecificcredentialagedays";
+const TAG: &str = "aws:requesttag/";
+const TAG_KEYS: &str = "aws:tagkeys";
+const TRANSITIVE: &str = "sts:transitivetagkeys";
+
+pub(crate) const DURATION: Parameters = Parameters {
+    keys: &[SECONDS],
+    bounds: r#"{"NumericGreaterThanEquals": {"writ:GrantDurationSeconds": 1},
+        "NumericLessThanEquals": {"writ:GrantDurationSeconds": 31622400}}"#,
+};
+pub(crate) const AGE: Parameters = Parameters {
+    keys: &[DAYS],
+    bounds: r#"{"NumericGreaterThanEquals": {"iam:ServiceSpecificCredentialAgeDays": 1},
+        "NumericLessThanEquals": {"iam:ServiceSpecificCredentialAgeDays": 36600}}"#,
+};
+pub(crate) const TAGS: Parameters = Parameters { keys: &[TAG, TAG_KEYS, TRANSITIVE], bounds: "{}" };
+
+impl Parameters {
+    pub(crate) fn has(&self, key: &str) -> bool {
+        self.keys.iter().any(|prefix| key.starts_with(prefix))
+    }
+}
+
+pub(crate) fn duration(grant: &mut Grant, keys: &Context) {
+    let chosen = number(keys, SECONDS).and_then(|secs| GrantDuration::new(secs).ok());
+    grant.duration = chosen.unwrap_or(grant.duration);
+}
+
+pub(crate) fn age(create: &mut CreateServiceCredential, keys: &Context) {
+    create.age = number(keys, DAYS).and_then(|days| AgeDays::new(days.try_into().ok()?).ok());
+}
+
+/// Adds each tag that the keys name, or give a value.
+pub(crate) fn add_tags(tags: &mut Vec<Tag>, keys: &Context) {
+    let named =
+        [TAG_KEYS, TRANSITIVE].into_iter().flat_map(|key| values(keys, key)).map(String::as_str);
+    for key in named.chain(keys.iter().filter_map(|(key, _)| key.strip_prefix(TAG))) {
+        let value = values(keys, &[TAG, key].concat()).first().map_or("x", String::as_str);
+        if tags.iter().all(|tag| tag.key.fold() != model::fold(key)) {
+            tags.extend(parse(key).zip(parse(value)).map(|(key, value)| Tag { key, value }));
+        }
+    }
+}
+
+pub(crate) fn add_session_tags(session: &mut SessionTags, keys: &Context) {
+    add_tags(&mut session.tags, keys);
+    session.transitive.extend(values(keys, TRANSITIVE).iter().filter_map(|key| parse(key)));
+}
+
+/// A search may choose a fraction just above a bound, so this rounds up.
+fn number(keys: &Context, key: &str) -> Option<u64> {
+    let text = values(keys, key).first()?;
+    let (whole, fraction) = text.split_once('.').unwrap_or((text, ""));
+    Some(whole.parse::<u64>().ok()? + u64::from(fraction.contains(|c| c != '0')))
+}
+
+fn values<'a>(keys: &'a Context, key: &str) -> &'a [String] {
+    if let Some(ContextValue::Known(values)) = keys.get(key) { values } else { &[] }
+}
