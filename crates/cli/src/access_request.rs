@@ -201,6 +201,9 @@ fn details(details: &v1::AccessRequestDetails) -> String {
         rows.push(cells.map(|cell| table::or_dash(plain(cell))));
     }
     let mut text = format!("\n{}", table::render(&rows));
+    if details.access.iter().any(|row| row.actions.is_empty() && !row.has_conditions) {
+        text += "only an approver or an auditor sees the actions and resources\n";
+    }
     if details.has_more_access {
         text += "the group gives more than this list shows\n";
     }

@@ -104,6 +104,21 @@ def test_a_request_shows_its_access_and_its_holder_can_give_it_back(cluster, lea
     assert "iam:RemoveUserFromGroup" in other.writ(*end, status=1)
     gil.writ(*end)
     assert not may_refund(gil)
+    assert "already ended" in gil.writ(*end, status=1)
+
+
+def test_a_request_shows_the_policies_that_test_its_group_and_only_real_approvers(cluster, lead):
+    member = {"ForAnyValue:StringEquals": {"writ:PrincipalGroups": GROUP}}
+    with_mfa = {"Bool": {"aws:MultiFactorAuthPresent": True}}
+    ivy = add_person(cluster, "ivy", SELF_SERVICE, allow("pay:Send", Condition=member))
+    add_person(cluster, "with-mfa", allow("iam:AddUserToGroup", Condition=with_mfa))
+    # An IAM call does not know this key.
+    add_person(cluster, "by-group", allow("iam:AddUserToGroup", Condition=member))
+    cluster.iam(1).add_user_to_group(GroupName=GROUP, UserName="by-group")
+    details = lead.json("request", "show", ivy.ask(GROUP, "8h"))["details"]
+    assert [row["actions"] for row in details["access"]] == ["shop:Refund", "pay:Send"]
+    names = [arn.rpartition("/")[2] for arn in details["approvers"]]
+    assert names[:2] == ["with-mfa", "lead"] and "by-group" not in names
 
 
 def test_a_list_shows_only_the_callers_business(cluster, lead):

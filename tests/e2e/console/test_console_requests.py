@@ -84,6 +84,13 @@ def test_a_denial_and_the_sign_in_pages_name_the_next_step(site, page, iam, brow
     press(dave, "Request", "link", within="tr:has-text('readers')")
     expect(dave.get_by_label("Group")).to_have_value("readers")
 
+    own = "arn:aws:iam::aws:policy/WritSelfService"
+    iam.put_user_permissions_boundary(UserName="dave", PermissionsBoundary=own)
+    dave.goto(site.url("roles"))
+    press(dave, "Why was this denied?", "link")
+    expect(dave.get_by_role("link", name="Request", exact=True)).to_have_count(0)
+    iam.delete_user_permissions_boundary(UserName="dave")
+
     iam.create_user(UserName="lost")
     iam.create_login_profile(UserName="lost", Password=PASSWORD)
     device_of(site.cluster, "lost")

@@ -52,6 +52,8 @@ SESSION = {
 SUBMITTED_ELSEWHERE = ["users/new", "conflicts/show", "conflicts/cause", "account/mfa/require"]
 # Only the requester can send this form, and needs no action for it.
 WITHDRAW = "requests/cancel"
+# A user without any permission cannot see the request behind this form.
+END = "requests/end"
 # The forms that need no preview, although the action that they require has one.
 WITHOUT_PREVIEW = {
     "groups/new": "a new group has no members or policies",
@@ -60,6 +62,7 @@ WITHOUT_PREVIEW = {
     "organization/policies/delete": "an attached SCP cannot be deleted",
     "roles/revoke": "it ends sessions, and changes no policy",
     "requests/deny": "a request gives no access",
+    END: "it lists the group's access instead, which needs no permission",
 }
 
 
@@ -248,12 +251,16 @@ def request_rows(cluster):
         cluster.iam(1).create_group(GroupName=group)
         client = signed_in(cluster, user)
         assert client.post("requests/new", GroupName=group, **typed).is_redirect
-        link = find(client.get("requests"), "//a[.='Withdraw']/@href")
+        link = find(client.get("requests"), f"//tr[contains(., '{group}')]//a[.='Withdraw']/@href")
         return dict(parse_qsl(urlsplit(link).query))
 
     add_user(cluster, "asker")
     typed, comment = {"duration": "3600", "reason": MARKUP}, {"comment": MARKUP}
-    yield Row("requests/approve", None, "AddUserToGroup", ask("asker", "approved"), comment)
+    approved, active = ask("asker", "approved"), ask("asker", "active")
+    assert cluster.writ("request", "approve", active["id"]).returncode == 0
+    yield Row("requests/show", None, None, approved)
+    yield Row("requests/approve", None, "AddUserToGroup", approved, comment)
+    yield Row(END, None, "RemoveUserFromGroup", active)
     yield Row("requests/deny", None, "AddUserToGroup", ask("asker", "denied"), comment)
     yield Row(WITHDRAW, None, "writ:RequestAccess", ask("admin", "withdrawn"))
     yield Row("requests/new", None, "writ:RequestAccess", {}, typed | {"GroupName": "denied"})
@@ -360,6 +367,7 @@ def account_rows(metadata):
         Row("providers/saml/delete", "ListRoles", "DeleteSAMLProvider", saml),
         Row("account/alias", None, "CreateAccountAlias", {}, alias),
         Row("account/password-policy", f"Get{rules}", f"Update{rules}"),
+        Row("account/help", None, "PutAccountProperties", {}, {"help": MARKUP}),
         Row("account/mfa/require", None, f"Update{rules}"),
         Row("account/mfa/optional", None, f"Update{rules}"),
         Row("account", f"Get{rules}"),
@@ -473,9 +481,9 @@ def test_no_permission_names_the_missing_action(cluster, table):
             response = client.post(row.path, **row.query | row.typed)
             if row.path == WITHDRAW:
                 assert "Only the requester can cancel" in response.text
-            else:
+            elif row.path != END:
                 assert_names(response, row.writes)
-            assert response.status_code == 403, row.path
+            assert response.status_code == (404 if row.path == END else 403), row.path
 
 
 def test_markup_in_any_field_stays_text_under_a_strict_policy(cluster, table):

@@ -102,7 +102,7 @@ def test_an_approval_turns_a_request_into_a_grant(site, page, iam, browser_of):
 
     page.reload()
     press(page, "Approve", "link", within="tr:has-text('finance')")
-    expect(row(page, "arn:aws:s3:::reports").first).to_contain_text("Gained")
+    expect(row(page, "Gained").filter(has_text="arn:aws:s3:::reports").first).to_be_visible()
     press(page, "Back", "link")
     press(page, "Deny", "link", within="tr:has-text('finance')")
     fill_in(page, {"Comment": "Ask Carol"})

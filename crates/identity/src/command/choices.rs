@@ -1,6 +1,6 @@
 //! The parameters of a command that policies can test, and that a search therefore chooses.
 
-use policy::{Context, ContextValue};
+use policy::{Context, ContextValue, analysis::Example};
 
 use super::build::parse;
 use crate::{
@@ -52,6 +52,26 @@ pub(crate) fn duration(grant: &mut Grant, keys: &Context) {
 
 pub(crate) fn age(create: &mut CreateServiceCredential, keys: &Context) {
     create.age = number(keys, DAYS).and_then(|days| AgeDays::new(days.try_into().ok()?).ok());
+}
+
+/// Returns an example's keys, in which `aws:TagKeys` names each tag as the policies spell it.
+pub(crate) fn with_tag_keys(example: &Example) -> Context {
+    let mut keys = example.context.clone();
+    let present = example.conditions.iter().filter(|(_, value)| value.is_some());
+    let tags = present.filter_map(|(key, _)| key.split_at_checked(TAG.len()));
+    let spelt = tags.filter(|(head, _)| head.eq_ignore_ascii_case(TAG)).map(|(_, name)| name);
+    let named = values(&example.context, TAG_KEYS).iter().map(String::as_str);
+    keys.insert_many(TAG_KEYS, named.chain(spelt));
+    keys
+}
+
+/// Gives an example the values of another one.
+pub(crate) fn overlay(example: &mut Example, other: Example) {
+    other.context.iter().for_each(|(key, it)| example.context.insert_value(key, it.clone()));
+    for (key, value) in other.conditions.into_iter().filter(|(_, value)| value.is_some()) {
+        example.conditions.retain(|(own, _)| !own.eq_ignore_ascii_case(&key));
+        example.conditions.push((key, value));
+    }
 }
 
 /// Adds each tag that the keys name, or give a value.

@@ -244,26 +244,36 @@ pub(crate) fn cancel(
     save(identity, ctx, request, (|it| Fact::Claims(it), REQUEST), Writes::new(ctx.caller.account))
 }
 
-/// Lets a user end the grant that its own request gave it, unless a policy denies the removal.
-/// Another grant could carry a `Deny` that the user must not shed.
+/// Lets a user end the grant that its own request gave it, unless that lifts a `Deny` or a policy
+/// denies the removal. An error explains a refusal better than the missing permission does.
 pub(super) fn permit_return(
     identity: &Identity,
     ctx: &Ctx<'_>,
     edge: &Membership,
-) -> Option<(Link, Writes)> {
+) -> Option<Result<(Link, Writes), Error>> {
     let user = requester(ctx).filter(|it| identity.face(*it).name == edge.user.as_str())?;
     let own = identity.may_find(user.account, &edge.user).ok().filter(|it| *it == user);
     let pair = (own?, identity.may_find(user.account, &edge.group).ok()?);
     let request = without_copying(|| {
         let all = stored::all(identity, ctx).into_iter().filter(|it| (it.user, it.group) == pair);
-        let mut all = all.map(|it| it.current(identity));
-        all.find(|it| it.shown.status == APPROVED && it.shown.grant_ends_ms > 0)
+        let approved = all.map(|it| it.current(identity)).filter(|it| it.shown.status == APPROVED);
+        approved.max_by_key(|it| it.shown.grant_ends_ms)
     })?;
+    let refuse = |text: &str| Err(Error::AccessDenied { message: text.to_owned().into() });
+    if request.shown.grant_ends_ms == 0 {
+        let has_left = group::link(pair.0, pair.1).read(identity).may().next().is_none();
+        return has_left.then(|| refuse("This access has already ended."));
+    }
+    if without_copying(|| details::access_of(identity, ctx, &request).limits()) {
+        return Some(refuse(
+            "A Deny comes with this group, so only an approver can end the grant.",
+        ));
+    }
     let removal =
         decide(identity, ctx, "iam:RemoveUserFromGroup", &request.shown.group, &duration_key(0));
     let is_denied = matches!(removal.verdict, policy::Verdict::ExplicitDeny { .. });
     (!is_denied && demand_own(identity, ctx, &request).is_ok())
-        .then(|| group::removal(identity, pair.0, pair.1))
+        .then(|| Ok(group::removal(identity, pair.0, pair.1)))
 }
 
 /// Returns the caller's user. A federated user's token stands for another person.

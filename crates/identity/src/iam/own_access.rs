@@ -49,8 +49,8 @@ pub fn get_for(identity: &Identity, ctx: &Ctx<'_>, denial: &str) -> Result<v1::O
     let mut groups = group::groups(identity, own);
     groups.retain(|group| !group::link(own, *group).has_ended(identity, ctx.now));
     let holders = [own].into_iter().chain(groups);
-    let patterns = layers(identity, ctx.caller, ctx.now).map(|it| role_patterns(&it));
-    let patterns = patterns.unwrap_or_default();
+    let policies = layers(identity, ctx.caller, ctx.now).unwrap_or_default();
+    let patterns = role_patterns(&policies);
     let others = ctx.accounts.0.keys().filter(|it| **it != own.account && !patterns.is_empty());
     let accounts = [own.account].into_iter().chain(others.copied());
     let mut candidates = accounts.flat_map(|it| assumable_roles(identity, it, own, &patterns));
@@ -59,8 +59,9 @@ pub fn get_for(identity: &Identity, ctx: &Ctx<'_>, denial: &str) -> Result<v1::O
     roles.sort();
     let requestable = requestable_groups(identity, ctx);
     let described = requestable.iter().take(GROUPS_MAX);
-    let described =
-        Vec::from_iter(described.map(|it| GroupAccess::of(identity, own, *it, ctx.now)));
+    let described = Vec::from_iter(
+        described.map(|it| GroupAccess::of(identity, (own, &policies), *it, ctx.now)),
+    );
     Ok(v1::OwnAccess {
         principal: ctx.caller.arn(identity).to_string(),
         sources: holders.flat_map(|holder| sources(identity, holder, ctx.now)).collect(),
@@ -130,6 +131,13 @@ fn helpful_groups(
     let helps = |access: &GroupAccess| {
         let [(group, added), roles @ ..] = access.holders.as_slice() else { return None };
         let member = Layers { identity: [&*own.identity, &added.identity].concat(), ..own.clone() };
+        // The user's own boundary and denies also apply to the call that assumes a role.
+        let may_assume = |(role, _): &(Entity, Layers)| {
+            let arn = identity.face(*role).arn;
+            let call = Request { action: "sts:AssumeRole", resource: arn.as_str(), ..request };
+            evaluate(&member, &call).is_allowed()
+        };
+        let roles = if roles.iter().any(may_assume) { roles } else { &[] };
         let mut all = [&member].into_iter().chain(roles.iter().map(|(_, layers)| layers));
         all.any(|it| evaluate(it, &request).is_allowed()).then(|| identity.face(*group).name)
     };

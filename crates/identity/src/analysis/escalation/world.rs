@@ -24,6 +24,7 @@ use crate::{
         subject::{Subject, Trust, caller, documents, resource_keys},
     },
     authz::{privileged, ways_in::WayIn},
+    command::choices,
     state::{
         Draft,
         entity::Entity,
@@ -32,6 +33,7 @@ use crate::{
     sts::trust_policy::TrustPolicy,
 };
 
+const SESSION_ACTIONS: [&str; 2] = ["sts:SetSourceIdentity", "sts:TagSession"];
 /// The source of a credential: a call's prize, and the parameters of its session.
 pub(super) type Origin = (Prize, Vec<(String, String)>);
 
@@ -254,18 +256,28 @@ impl<'a> World<'a> {
         let (mut result, mut found) = (make(call, &Context::new()), None);
         let is_denied = |result: &Result<_, _>| matches!(result, Err(Error::AccessDenied { .. }));
         for variant in if is_denied(&result) { actor.variants(call, trust) } else { Vec::new() } {
-            let Some(next) = is_denied(&result).then(|| example(&variant, is_plain)).flatten()
+            let Some(mut next) = is_denied(&result).then(|| example(&variant, is_plain)).flatten()
             else {
                 continue;
             };
-            let mut context = next.example.context.clone();
-            result = make(&variant, &context);
-            // An example can lack this key, which a real session always has.
-            if result.is_err() && !is_plain {
-                context.insert("aws:MultiFactorAuthPresent", "true");
+            // The further actions of one call can test its parameters too.
+            let mut further = SESSION_ACTIONS.iter().filter(|_| trust.is_some()).filter_map(|it| {
+                example(&Call { action: (*it).to_owned(), ..variant.clone() }, is_plain)
+            });
+            loop {
+                let mut context = choices::with_tag_keys(&next.example);
                 result = make(&variant, &context);
+                // An example can lack this key, which a real session always has.
+                if result.is_err() && !is_plain {
+                    context.insert("aws:MultiFactorAuthPresent", "true");
+                    result = make(&variant, &context);
+                }
+                let Some(more) = is_denied(&result).then(|| further.next()).flatten() else {
+                    break;
+                };
+                choices::overlay(&mut next.example, more.example);
             }
-            found = Some((variant, Some(next)));
+            found = Some((variant.clone(), Some(next)));
         }
         let full = [
             Quota::GroupsPerUser,

@@ -2,21 +2,30 @@
 //!
 //! **Invariants.** A requester learns the names of policies and roles, and none of their text.
 
+use std::collections::BTreeSet;
+
 use model::UniqueIdKind;
-use policy::SourceLabel;
+use policy::{Request, SourceLabel, evaluate};
 use wire::v1;
 
 use super::{GRANT, list, stored};
 use crate::{
-    Ctx, Error, Identity, PRINCIPALS_PER_PAGE_MAX, Page, WhoCan,
-    authz::authorize::{Extra, demand, demand_entity},
+    Ctx, Error, Identity, Principal,
+    authz::{
+        access::caller_of,
+        authorize::{Extra, context, demand, demand_entity},
+        check::principal_of,
+        effective::layers,
+    },
     iam::{group_access::GroupAccess, timed::duration_key},
-    who_can,
+    state::entity::Entity,
 };
 
 const APPROVERS_MAX: usize = 10;
-/// The search for approvers runs under the state's lock.
-const PAGES_MAX: usize = 10;
+/// The search for approvers reads so many users and so many roles, under the state's lock.
+const CANDIDATES_MAX: usize = 5_000;
+const MFA: [(&str, &str); 2] =
+    [("aws:MultiFactorAuthPresent", "true"), ("aws:MultiFactorAuthAge", "0")];
 
 /// Describes the request that a filter names. Returns `None` unless the caller may see it.
 ///
@@ -31,8 +40,7 @@ pub fn details(
         return Ok(None);
     }
     let request = stored::find(identity, ctx, &filter.id)?;
-    let (mut access, has_more_access) =
-        GroupAccess::of(identity, request.user, request.group, ctx.now).rows(identity);
+    let (mut access, has_more_access) = access_of(identity, ctx, &request).rows(identity);
     let may_grant =
         |secs| demand_entity(identity, ctx, GRANT, request.group, duration_key(secs)).is_ok();
     if ![request.shown.duration_seconds, 1].into_iter().any(may_grant)
@@ -52,38 +60,39 @@ pub fn details(
     Ok(Some(v1::AccessRequestDetails { access, has_more_access, approvers }))
 }
 
-/// An approver by a built-in policy is an administrator, and comes last.
+pub(super) fn access_of(
+    identity: &Identity,
+    ctx: &Ctx<'_>,
+    request: &stored::Request,
+) -> GroupAccess {
+    let user = caller_of(request.user.account, Principal::User(request.user.id));
+    let own = layers(identity, &user, ctx.now).unwrap_or_default();
+    GroupAccess::of(identity, (request.user, &own), request.group, ctx.now)
+}
+
+/// Decides each principal's approval with MFA, for the requested time or the shortest. An approver
+/// by a built-in policy is an administrator, and comes last.
 fn approvers(identity: &Identity, ctx: &Ctx<'_>, request: &stored::Request) -> Vec<String> {
-    let secs = request.shown.duration_seconds.to_string();
-    let keys = [
-        ("writ:GrantDurationSeconds", &*secs),
-        ("aws:MultiFactorAuthPresent", "true"),
-        ("aws:MultiFactorAuthAge", "0"),
-        ("aws:SecureTransport", "true"),
-    ];
-    let mut question = WhoCan {
-        action: GRANT.to_owned(),
-        resource: request.shown.group.clone(),
-        context: keys.map(|(key, value)| (key.to_owned(), vec![value.to_owned()])).into(),
-        page: Page { marker: None, max_items: PRINCIPALS_PER_PAGE_MAX },
+    let account = request.user.account;
+    let approver = |id| {
+        let caller = &caller_of(account, principal_of(id)?);
+        caller.check_can_act(identity).ok()?;
+        let (own, resource) = (layers(identity, caller, ctx.now)?, &*request.shown.group);
+        let decisions = [request.shown.duration_seconds, 1].into_iter().map(|secs| {
+            let ctx = &Ctx { caller, ..*ctx };
+            let mut context = context(identity, ctx, (GRANT, resource), &duration_key(secs));
+            MFA.iter().for_each(|(key, value)| context.insert(key, *value));
+            evaluate(&own, &Request { action: GRANT, resource, context: &context })
+        });
+        let (is_short, decision) = decisions.enumerate().find(|(_, it)| it.is_allowed())?;
+        let is_general = decision.statements.iter().any(|it| is_built_in(&it.label));
+        let arn = identity.face(Entity { account, id }).arn.to_string();
+        Some((is_general, is_short, id.kind() == Some(UniqueIdKind::Role), arn))
     };
-    let mut all = Vec::new();
-    for _ in 0..PAGES_MAX {
-        let page = who_can(identity, ctx.now, ctx.caller.account, &question);
-        // The root user has no statements.
-        all.extend(
-            page.items
-                .into_iter()
-                .filter(|it| !it.statements.is_empty() && it.unique_id != request.user.id),
-        );
-        let Some(next) = page.next else { break };
-        question.page.marker = Some(next);
-    }
-    all.sort_by_cached_key(|it| {
-        let is_general = it.statements.iter().any(|own| is_built_in(&own.label));
-        (is_general, it.unique_id.kind() == Some(UniqueIdKind::Role), it.arn.clone())
-    });
-    all.into_iter().take(APPROVERS_MAX).map(|it| it.arn.to_string()).collect()
+    let kinds = [UniqueIdKind::User, UniqueIdKind::Role].into_iter();
+    let ids = kinds.flat_map(|kind| identity.index().heads(account, kind).take(CANDIDATES_MAX));
+    let all = BTreeSet::from_iter(ids.filter(|id| *id != request.user.id).filter_map(approver));
+    all.into_iter().take(APPROVERS_MAX).map(|(.., arn)| arn).collect()
 }
 
 fn is_built_in(label: &SourceLabel) -> bool {

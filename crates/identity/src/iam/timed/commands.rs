@@ -79,8 +79,11 @@ pub(crate) fn end(identity: &Identity, ctx: &Ctx<'_>, subject: &Subject) -> Resu
     let keys = duration_key(0);
     let (action, permitted) = match subject {
         Subject::Membership(edge) => match access_request::permit_return(identity, ctx, edge) {
-            Some(own) => (access_request::REQUEST, Ok(own)),
-            None => ("iam:RemoveUserFromGroup", group::permit_removal(identity, ctx, edge, keys)),
+            Some(Ok(own)) => (access_request::REQUEST, Ok(own)),
+            own => {
+                let permitted = group::permit_removal(identity, ctx, edge, keys);
+                ("iam:RemoveUserFromGroup", permitted.or_else(|error| own.unwrap_or(Err(error))))
+            }
         },
         Subject::UserPolicy(edge) => {
             ("iam:DetachUserPolicy", attachment::permit_detaching(identity, ctx, edge, keys))
