@@ -14,3 +14,8 @@ def site(tmp_path_factory, nothing_from_this_machine, dev_environment):
 def page(site, new_page):
     """A browser in which the demo's administrator has signed in."""
     return site.sign_in(site.visitor(new_page))
+
+
+@pytest.fixture
+def browser_of(site, new_page):
+    return lambda user, password="": site.sign_in(site.visitor(new_page), user, password)

@@ -17,11 +17,6 @@ def iam(site):
     return site.cluster.iam(1, prefix="~all")
 
 
-@pytest.fixture
-def browser_of(site, new_page):
-    return lambda user, password="": site.sign_in(site.visitor(new_page), user, password)
-
-
 def test_an_approver_sees_the_access_and_either_side_can_end_it(site, iam, browser_of):
     short = {"Condition": {"NumericLessThanEquals": {"writ:GrantDurationSeconds": "14400"}}}
     actions = "iam:AddUserToGroup", "iam:RemoveUserFromGroup"

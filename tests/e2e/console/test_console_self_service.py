@@ -29,11 +29,6 @@ def iam(site):
     return site.cluster.iam(1, prefix="~all")
 
 
-@pytest.fixture
-def browser_of(site, new_page):
-    return lambda user, password="": site.sign_in(site.visitor(new_page), user, password)
-
-
 def test_a_required_reset_needs_no_permission(site, page, iam, browser_of):
     iam.remove_user_from_group(UserName="carol", GroupName="employees")
     open_credentials(site, page, "carol")
