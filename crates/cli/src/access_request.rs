@@ -100,7 +100,7 @@ pub(crate) async fn run(
                 id,
                 only_pending,
                 consistency_token,
-                with_details: false,
+                ..Default::default()
             };
             let reply: v1::ListAccessRequestsReply =
                 options.call(environment, (SERVICE, "ListAccessRequests"), &filter).await?;

@@ -97,7 +97,7 @@ async fn everything(
     output: &mut Output<'_>,
 ) -> Result<Exit, Error> {
     let mut uncovered = BTreeMap::new();
-    let (mut failures, mut blocks) = (Vec::new(), BTreeMap::<_, Vec<String>>::new());
+    let (mut failures, mut blocks) = (Vec::new(), BTreeMap::new());
     let mut message = message.clone();
     let mut replies = VecDeque::new();
     loop {
@@ -139,12 +139,12 @@ async fn everything(
         unasked.hear(&outcome);
         uncovered.extend(uncovered_lines(&outcome));
         if outcome.result() != WaitResult::Propagated {
-            blocks.entry(render(&outcome).0).or_default().push(outcome.node.to_string());
+            blocks.insert(outcome.node, render(&outcome).0);
         }
         answers.outcomes.push(outcome);
     }
-    for (text, writers) in &blocks {
-        output.result(&format!("{text}{}", of_writers(writers)))?;
+    for (node, text) in &blocks {
+        output.result(&format!("{text}  for the writes of node {node}\n"))?;
     }
     if unasked.answered.is_empty() {
         return Err(none_answered(&failures));
@@ -170,12 +170,6 @@ async fn everything(
     }
     output.result(&format!("propagated\n{}", String::from_iter(uncovered.into_values())))?;
     Ok(Exit::Ok)
-}
-
-/// Returns the line that names the writers whose waits had one result.
-fn of_writers(nodes: &[String]) -> String {
-    let plural = if nodes.len() == 1 { "" } else { "s" };
-    format!("  for the writes of node{plural} {}\n", nodes.join(", "))
 }
 
 /// Waits at all addresses at once, because each may need a whole lease to fence the same node. The

@@ -84,10 +84,9 @@ pub(crate) fn denial(request: &mut Request<'_>) -> Result {
 
 /// Returns the groups that would allow the user's own denied request, and the account's help text.
 fn next_step(request: &Request<'_>) -> Value {
-    let asked = json!({ "denial": request.fields.get("message") });
-    let own = request.operation("GetOwnAccess", &asked).unwrap_or_default();
-    let is_helpful = |group: &&Value| items(&own["helpful_groups"]).contains(&group["name"]);
-    let mut groups = Vec::from_iter(items(&own["groups"]).iter().filter(is_helpful));
+    let asked = json!({ "denial": request.fields.get("message"), "only_pending": true });
+    let own = &request.operation("ListAccessRequests", &asked).unwrap_or_default()["next_step"];
+    let mut groups = Vec::from_iter(items(&own["groups"]));
     groups.sort_by_key(|group| group["is_privileged"] == true);
     let groups = groups.into_iter().map(|it| json!([it["name"], access_request::summary(it)]));
     json!({ "groups": groups.collect::<Value>(), "help": own["help"] })

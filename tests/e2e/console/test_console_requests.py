@@ -88,6 +88,11 @@ def test_a_denial_and_the_sign_in_pages_name_the_next_step(site, page, iam, brow
 
     iam.create_user(UserName="lost")
     iam.create_login_profile(UserName="lost", Password=PASSWORD)
+    site.cluster.wait()
+    without_policy = browser_of("lost", PASSWORD)
+    without_policy.goto(site.url("roles"))
+    press(without_policy, "Why was this denied?", "link")
+    expect(without_policy.locator("main")).to_contain_text(HELP)
     device_of(site.cluster, "lost")
     site.cluster.wait()
     lost = site.visitor(new_page)

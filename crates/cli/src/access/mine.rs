@@ -16,9 +16,8 @@ pub(super) async fn run(
     environment: &Environment,
     output: &mut Output<'_>,
 ) -> Result<Exit, Error> {
-    let own: v1::OwnAccess = options
-        .call(environment, (SERVICE, "GetOwnAccess"), &v1::GetOwnAccessRequest::default())
-        .await?;
+    let own: v1::OwnAccess =
+        options.call(environment, (SERVICE, "GetOwnAccess"), &v1::GetOwnAccessRequest {}).await?;
     output.show(options.output, plain(&render(&own)), || to_value(&own))?;
     if own.has_more_roles {
         output.progress("the list of roles may be incomplete: there are too many to try\n")?;

@@ -36,14 +36,6 @@ const GROUPS_MAX: usize = 200;
 /// # Errors
 /// When the caller lacks `writ:GetOwnAccess`.
 pub fn get(identity: &Identity, ctx: &Ctx<'_>) -> Result<v1::OwnAccess, Error> {
-    get_for(identity, ctx, "")
-}
-
-/// [`get`], with the groups that would allow the request in an encoded authorization message.
-///
-/// # Errors
-/// As [`get`].
-pub fn get_for(identity: &Identity, ctx: &Ctx<'_>, denial: &str) -> Result<v1::OwnAccess, Error> {
     demand(identity, ctx, "writ:GetOwnAccess", "*", &Extra::new())?;
     let own = Entity { account: ctx.caller.account, id: ctx.caller.unique_id() };
     let mut groups = group::groups(identity, own);
@@ -58,10 +50,7 @@ pub fn get_for(identity: &Identity, ctx: &Ctx<'_>, denial: &str) -> Result<v1::O
     let mut roles = Vec::from_iter(tried.filter_map(|role| arn_if_assumable(identity, ctx, role)));
     roles.sort();
     let requestable = requestable_groups(identity, ctx);
-    let described = requestable.iter().take(GROUPS_MAX);
-    let described = Vec::from_iter(
-        described.map(|it| GroupAccess::of(identity, (own, &policies), *it, ctx.now)),
-    );
+    let described = describe(identity, ctx, (own, &policies), &requestable);
     Ok(v1::OwnAccess {
         principal: ctx.caller.arn(identity).to_string(),
         sources: holders.flat_map(|holder| sources(identity, holder, ctx.now)).collect(),
@@ -70,8 +59,6 @@ pub fn get_for(identity: &Identity, ctx: &Ctx<'_>, denial: &str) -> Result<v1::O
         has_more_roles: candidates.next().is_some(),
         requestable_groups: requestable.iter().map(|it| identity.face(*it).name).collect(),
         groups: described.iter().map(|it| it.summary(identity)).collect(),
-        helpful_groups: helpful_groups(identity, ctx, denial, &described).unwrap_or_default(),
-        help: account_property::help(identity, own.account).unwrap_or_default(),
         sign_ins: history::of(identity, own),
     })
 }
@@ -118,18 +105,36 @@ fn arn_if_assumable(identity: &Identity, ctx: &Ctx<'_>, role: Entity) -> Option<
     matches!(sts::assume_role(identity, ctx, &call), Ok(_) | Err(Error::NoDataKey)).then_some(arn)
 }
 
-/// Returns the groups that would allow one of the caller's own denied requests.
+/// Returns the ways to get the access that an encoded authorization message denied the caller.
+pub fn next_step(identity: &Identity, ctx: &Ctx<'_>, denial: &str) -> v1::DenialNextStep {
+    v1::DenialNextStep {
+        groups: helpful_groups(identity, ctx, denial).unwrap_or_default(),
+        help: account_property::help(identity, ctx.caller.account).unwrap_or_default(),
+    }
+}
+
+fn describe(
+    identity: &Identity,
+    ctx: &Ctx<'_>,
+    user: (Entity, &Layers),
+    groups: &[Entity],
+) -> Vec<GroupAccess> {
+    groups.iter().take(GROUPS_MAX).map(|it| GroupAccess::of(identity, user, *it, ctx.now)).collect()
+}
+
 fn helpful_groups(
     identity: &Identity,
     ctx: &Ctx<'_>,
     denial: &str,
-    groups: &[GroupAccess],
-) -> Option<Vec<String>> {
+) -> Option<Vec<v1::RequestableGroup>> {
+    demand(identity, ctx, "writ:GetOwnAccess", "*", &Extra::new()).ok()?;
     let (action, resource, context) = authorization_message::own_request(ctx, denial)?;
     let request = Request { action: &action, resource: &resource, context: &context };
     let own = layers(identity, ctx.caller, ctx.now)?;
+    let groups =
+        describe(identity, ctx, (requester(ctx)?, &own), &requestable_groups(identity, ctx));
     let helps = |access: &GroupAccess| {
-        let [(group, added), roles @ ..] = access.holders.as_slice() else { return None };
+        let [(_, added), roles @ ..] = access.holders.as_slice() else { return None };
         let member = Layers { identity: [&*own.identity, &added.identity].concat(), ..own.clone() };
         // The user's own boundary and denies also apply to the call that assumes a role.
         let may_assume = |(role, _): &(Entity, Layers)| {
@@ -139,7 +144,7 @@ fn helpful_groups(
         };
         let roles = if roles.iter().any(may_assume) { roles } else { &[] };
         let mut all = [&member].into_iter().chain(roles.iter().map(|(_, layers)| layers));
-        all.any(|it| evaluate(it, &request).is_allowed()).then(|| identity.face(*group).name)
+        all.any(|it| evaluate(it, &request).is_allowed()).then(|| access.summary(identity))
     };
     // The caller may have got the access since.
     (!evaluate(&own, &request).is_allowed()).then(|| groups.iter().filter_map(helps).collect())

@@ -20,12 +20,9 @@ use super::{
 /// The length of a request's ARN, with room to spare.
 const ID_BYTES_MAX: usize = 128;
 
-pub(crate) async fn own_access(
-    call: Call,
-    request: v1::GetOwnAccessRequest,
-) -> Result<v1::OwnAccess, Error> {
+pub(crate) async fn own_access(call: Call) -> Result<v1::OwnAccess, Error> {
     let operation = Operation::new(WRIT, "GetOwnAccess", Permission::InBody, Value::Null);
-    let read = call.query(|node, ctx| own_access::get_for(node.identity(), ctx, &request.denial));
+    let read = call.query(|node, ctx| own_access::get(node.identity(), ctx));
     Ok(call.read(operation, read).await?.0)
 }
 
@@ -39,7 +36,10 @@ pub(crate) async fn list(
         let requests = access_request::list(node.identity(), ctx, &filter)?;
         let details =
             filter.with_details.then(|| access_request::details(node.identity(), ctx, &filter));
-        Ok(v1::ListAccessRequestsReply { requests, details: details.transpose()?.flatten() })
+        let denial = Some(&filter.denial).filter(|text| !text.is_empty());
+        let next_step = denial.map(|text| own_access::next_step(node.identity(), ctx, text));
+        let details = details.transpose()?.flatten();
+        Ok(v1::ListAccessRequestsReply { requests, details, next_step })
     });
     Ok(call.read(operation, read).await?.0)
 }

@@ -101,7 +101,7 @@ operations! { |call, request, node|
         "writ:ListGrants", unary(grants::list(call, request));
 
     AccessRequests.GetOwnAccess(GetOwnAccessRequest) -> OwnAccess, Read, OperationsKey,
-        "writ:GetOwnAccess", unary(access_requests::own_access(call, request));
+        "writ:GetOwnAccess", unary(access_requests::own_access(call));
     AccessRequests.RequestAccess(RequestAccessRequest) -> AccessRequestReply, Change, OperationsKey,
         "writ:RequestAccess", unary(access_requests::create(call, request));
     AccessRequests.ApproveAccessRequest(DecideAccessRequest) -> AccessRequestReply, Change,
