@@ -88,7 +88,7 @@ impl Compared {
             true => layers_with(identity, &caller, grants),
             // No resource policy passes an empty layer of service control policies.
             false => Some(Layers {
-                guard_rails: (identity.is_disabled(entity) || std::ptr::eq(identity, after))
+                guard_rails: (identity.may_exist(entity) || std::ptr::eq(identity, after))
                     .then(Vec::new),
                 ..Layers::default()
             }),

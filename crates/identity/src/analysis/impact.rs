@@ -7,7 +7,7 @@ use policy::{Context, Document, Statement, analysis::matcher};
 
 use super::subject::{TAGS, resource_keys};
 use crate::{
-    Identity, Page,
+    Identity, NameKey, Page,
     authz::{access::all_principals, authorize::Extra},
     iam::policy::aws::AwsPolicy,
     organizations::scp,
@@ -44,6 +44,19 @@ pub(super) fn changed<'a>(
         .into_iter()
         .filter(|key| field::rules(key.field.tag).preview == field::Preview::Decides);
     deciding.map(|key| Entity { account, id: key.id }).collect()
+}
+
+/// Returns the entities that are in conflict over a name which these keys give up.
+pub(super) fn rivals(original: &Identity, account: AccountId, keys: &[Key]) -> Vec<Entity> {
+    let mut all = Vec::new();
+    for key in keys.iter().filter(|key| field::rules(key.field.tag).identifies()) {
+        let (own, Some(kind)) = (Entity { account, id: key.id }, key.id.kind()) else { continue };
+        for name in original.read(&field::NAME, own).may() {
+            let named = original.index().named(&NameKey::new(account, kind, &name.text));
+            all.extend(named.filter(|id| *id != own.id).map(|id| Entity { account, id }));
+        }
+    }
+    all
 }
 
 impl Impact {

@@ -17,7 +17,7 @@ use policy::{
 use super::{
     comparison::{Compared, Comparison},
     edit::{Edit, Script},
-    impact::{Impact, Relabeled, changed},
+    impact::{Impact, Relabeled, changed, rivals},
     phases::Phases,
     privileges::Privileges,
     redirects::{self, Redirect},
@@ -181,7 +181,8 @@ impl Preview {
         let mut draft = script.draft(identity, asked)?;
         // The first run shows which principals the second one needs.
         let (before, keys) = script.run(&mut draft)?;
-        let changed = changed(account, &keys);
+        let mut changed = changed(account, &keys);
+        changed.extend(rivals(identity, account, &keys));
         let mut impact = Impact::of(identity, [&before, &draft.identity], &changed);
         let is_later = |id: &UniqueId| page.marker.as_deref() < Some(id.as_str());
         let (ids, next) = some_of(impact.principals.into_iter().filter(is_later), page.max_items);
@@ -190,7 +191,7 @@ impl Preview {
             |it: &&Opening| page.marker.is_none() && it.is_in(account) && it.way.goes_by_name();
         let openings = Vec::from_iter(openings.iter().filter(is_named));
         let (names, named) =
-            redirects::keys(identity, [&before, &draft.identity], &changed, (account, &openings));
+            redirects::names(identity, [&before, &draft.identity], &changed, (asked, &openings));
         draft.copy(identity, named);
         let ids = impact.principals.iter().copied();
         draft.copy(identity, ids.map(|id| Entity { account, id }).chain(impact.trusting.clone()));

@@ -23,7 +23,7 @@ use super::{
 use crate::{
     Identity,
     authz::{effective::layers_with, ways_in::Opening},
-    directory::{UserKey, indexed, keys_of},
+    directory::{UserKey, indexed, keys_of, released},
     state::entity::Entity,
 };
 
@@ -45,43 +45,63 @@ struct Side {
     has_own_entry: bool,
 }
 
-/// Returns the keys of the changed users that an opening maps, with the entities to copy for them.
-pub(super) fn keys(
+/// A name or id whose principal a change may alter.
+#[derive(Debug, PartialEq)]
+pub(super) enum Name {
+    Known(UserKey),
+    /// One that this user gave up. The state has only its hash.
+    Former(Entity),
+}
+
+/// Returns the names of the changed users, with the entities to copy for them.
+pub(super) fn names(
     original: &Identity,
     states: [&Identity; 2],
     changed: &BTreeSet<Entity>,
-    (account, openings): (AccountId, &[&Opening]),
-) -> (Vec<UserKey>, Vec<Entity>) {
-    let mut keys = Vec::new();
-    for &user in changed.iter().filter(|it| it.id.kind() == Some(UniqueIdKind::User)) {
+    ((account, now), openings): ((AccountId, Timestamp), &[&Opening]),
+) -> (Vec<Name>, Vec<Entity>) {
+    let (mut names, mut entities) = (Vec::new(), Vec::new());
+    let users = changed.iter().filter(|it| it.id.kind() == Some(UniqueIdKind::User));
+    for &user in users.filter(|_| !openings.is_empty()) {
         for key in states.iter().flat_map(|it| keys_of(it, user)) {
-            let is_mapped = openings.iter().any(|it| it.caller_with(&key).is_some());
-            keys.extend((is_mapped && !keys.contains(&key)).then_some(key));
+            entities.extend(indexed(original, account, &key));
+            let name = Name::Known(key);
+            names.extend((!names.contains(&name)).then_some(name));
         }
+        names
+            .extend(released::is_lifted(original, states, user, now).then_some(Name::Former(user)));
     }
-    let roles = openings.iter().filter_map(|it| it.fallback.as_ref().filter(|_| !keys.is_empty()));
-    let roles = roles.filter_map(|it| original.find(account, UniqueIdKind::Role, it.as_str()));
-    let entities =
-        keys.iter().flat_map(|key| indexed(original, account, key)).chain(roles).collect();
-    (keys, entities)
+    let roles = openings.iter().filter_map(|it| it.fallback.as_ref().filter(|_| !names.is_empty()));
+    entities.extend(roles.filter_map(|it| original.find(account, UniqueIdKind::Role, it.as_str())));
+    (names, entities)
 }
 
 impl Redirect {
-    /// Returns `None` if the caller with this key keeps its principal.
+    /// Returns `None` if the caller with this name keeps its principal.
     pub(super) fn read(
         states: [&Identity; 2],
         asked @ (_, now): (AccountId, Timestamp),
         opening: &Opening,
-        key: &UserKey,
+        name: &Name,
     ) -> Option<Self> {
-        let caller = opening.caller_with(key)?;
-        let pair = states.map(|it| (it, opening.principal_for(it, asked, key)));
+        let [before, after] = states;
+        let (caller, pair) = match name {
+            Name::Known(key) => {
+                let caller = opening.caller_with(key)?;
+                (caller, states.map(|it| (it, opening.principal_for(it, asked, key))))
+            }
+            Name::Former(user) => {
+                let (issuer, own) = (&opening.issuer, after.face(*user).name);
+                let fallback = opening.principal_for(after, asked, &UserKey::Name(String::new()));
+                let caller = format!("a token of {issuer} with a former name or id of {own}");
+                (caller, [(before, None), (after, fallback)])
+            }
+        };
         let [old, new] = pair.each_ref().map(|(_, caller)| caller.as_ref()?.entity());
         (old != new).then_some(())?;
         let phases = Phases::read(now, pair.each_ref(), &|(identity, caller), grants| {
             caller.as_ref().map_or(Some(Layers::default()), |it| layers_with(identity, it, grants))
         })?;
-        let [before, after] = states;
         let sides = [(old, before, after), (new, after, before)].map(|(entity, own, other)| {
             let entity = entity?;
             let has_own_entry = !(other.may_exist(entity) && other.can_authenticate(entity));

@@ -72,15 +72,40 @@ pub(crate) fn may_be_of_former_holder(
         let id = KeyRef::from_bytes(&slot).ok()?.qualifier.split_once(' ')?.1.parse().ok()?;
         let former = Some(Entity { account, id }).filter(|former| Some(*former) != holder)?;
         let released_ms = read::<v1::Number, _>(sides).may().map(|at| at.number).max()?;
-        let ended = identity.slot(&revocation::key(&SESSIONS_ENDED, account, id.as_str()));
-        let has_left = identity.is_disabled(former)
-            || identity.may_be_deleted(former) && ended.iter().any(|side| side.value.is_some());
         // The provider may go on issuing tokens to a leaver.
-        let more_ms = if holder.is_none() && has_left { revocation::RETAIN_MS } else { 0 };
+        let more_ms = if holder.is_none() && has_left(identity, identity, former) {
+            revocation::RETAIN_MS
+        } else {
+            0
+        };
         Some(issued.ms() <= released_ms.saturating_add(more_ms))
     };
     identity.slots(&marks).filter_map(is_of_former).any(|is| is)
         || pruned::has_since(identity, &marks, issued.ms())
+}
+
+/// Returns true if a change lets the tokens with a user's former key fall back to a role earlier.
+/// `original` has the marks.
+pub(crate) fn is_lifted(
+    original: &Identity,
+    states: [&Identity; 2],
+    user: Entity,
+    now: Timestamp,
+) -> bool {
+    let is_recent = |(slot, sides): (Box<[u8]>, _)| {
+        let last = read::<v1::Number, _>(sides).may().map(|at| at.number).max();
+        KeyRef::from_bytes(&slot).is_ok_and(|key| key.qualifier.ends_with(user.id.as_str()))
+            && last.is_some_and(|ms| now.ms() <= ms.saturating_add(revocation::RETAIN_MS))
+    };
+    states.map(|state| has_left(original, state, user)) == [true, false]
+        && original.slots(&revocation::key(&NAME_RELEASED, user.account, "")).any(is_recent)
+}
+
+/// Returns true if a user is disabled in `state`, or was deleted after it had been.
+fn has_left(marks: &Identity, state: &Identity, user: Entity) -> bool {
+    let ended = marks.slot(&revocation::key(&SESSIONS_ENDED, user.account, user.id.as_str()));
+    state.is_disabled(user)
+        || state.may_be_deleted(user) && ended.iter().any(|side| side.value.is_some())
 }
 
 /// Its first five characters are the scope in which marks are pruned.

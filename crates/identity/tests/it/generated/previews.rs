@@ -248,16 +248,15 @@ fn a_preview_proves_nothing_about_groups_that_differ_only_after_a_grant_ends() {
 }
 
 #[test]
+fn a_preview_lists_the_gains_from_a_former_name_and_from_a_deleted_namesake() {
+    for seed in [307, 2_918, 3_667] {
+        run(seed, &mut Tally::default()).unwrap();
+    }
+}
+
+#[test]
 fn a_preview_lists_every_real_gain() {
-    let tally = sweep(setting("WRIT_PREVIEWS", CHANGES), "changes", |seed, tally| {
-        let mut run = Run::new(seed, THEMES);
-        for call in ["a writ", "b writ-operations"] {
-            let call = format!("CreateServiceSpecificCredential {call}");
-            run.credentials.extend(run.store.obtain(&root(name(ACCOUNT)), &call));
-        }
-        (0..CHANGES_PER_ACCOUNT).try_for_each(|_| run.step(tally))?;
-        run.undelete(tally)
-    });
+    let tally = sweep(setting("WRIT_PREVIEWS", CHANGES), "changes", run);
     let gains = "name|access key|role session|tagged session|user session|federated session|check|\
         public resource|shared resource|call|assumption|API key|token|role token|proxy|visitor|\
         admission|redirect|reset";
@@ -271,6 +270,16 @@ fn a_preview_lists_every_real_gain() {
     let percent = |label| 100 * tally.of(label) / tally.of("changes");
     assert!(percent("with a real gain") >= 10 && percent("proved") >= 30);
     assert!(percent("refused") >= 10 && percent("undecided") < 3);
+}
+
+fn run(seed: u64, tally: &mut Tally) -> Result<(), String> {
+    let mut run = Run::new(seed, THEMES);
+    for call in ["a writ", "b writ-operations"] {
+        let call = format!("CreateServiceSpecificCredential {call}");
+        run.credentials.extend(run.store.obtain(&root(name(ACCOUNT)), &call));
+    }
+    (0..CHANGES_PER_ACCOUNT).try_for_each(|_| run.step(tally))?;
+    run.undelete(tally)
 }
 
 struct Run {
