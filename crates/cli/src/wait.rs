@@ -143,9 +143,7 @@ async fn everything(
         }
         answers.outcomes.push(outcome);
     }
-    for (node, text) in &blocks {
-        output.result(&format!("{text}  for the writes of node {node}\n"))?;
-    }
+    output.result(&by_writer(&blocks, answers.outcomes.len()))?;
     if unasked.answered.is_empty() {
         return Err(none_answered(&failures));
     }
@@ -170,6 +168,14 @@ async fn everything(
     }
     output.result(&format!("propagated\n{}", String::from_iter(uncovered.into_values())))?;
     Ok(Exit::Ok)
+}
+
+/// Returns each writer's result under its name, or once if all `asked` writers gave the same.
+fn by_writer(blocks: &BTreeMap<u32, String>, asked: usize) -> String {
+    let is_common = |text: &&String| blocks.values().filter(|it| it == text).count() == asked;
+    let named =
+        blocks.iter().map(|(node, text)| format!("{text}  for the writes of node {node}\n"));
+    blocks.values().find(is_common).cloned().unwrap_or_else(|| named.collect())
 }
 
 /// Waits at all addresses at once, because each may need a whole lease to fence the same node. The

@@ -32,7 +32,7 @@ Values = dict[str, Scalar | list[Scalar]]
 class Field:
     """A variable or an attribute of a resource."""
 
-    source: Source
+    source: str | Callable[[Any], object]
     """The row's attribute or item, or a function of the row."""
     type: ColumnType = "text"
     column: str | None = None
@@ -43,7 +43,7 @@ class Field:
 class Relation:
     """A list in another table. `source` gives a row's values that pass `where`."""
 
-    source: Source
+    source: str | Callable[[Any], object]
     type: ItemType = "text"
     _: KW_ONLY
     table: str

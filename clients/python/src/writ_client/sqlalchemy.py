@@ -51,7 +51,7 @@ class Related:
     """
 
     relationship: QueryableAttribute[Any]
-    column: "SQLColumnExpression[Any] | Typed | Related"
+    column: SQLColumnExpression[Any] | Typed | "Related"
     where: Mapping[Any, object] = field(default_factory=dict)
 
 
