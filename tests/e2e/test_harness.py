@@ -92,6 +92,7 @@ def test_only_known_files_spawn_processes_without_the_log_check():
         "test_embedded.py",
         "test_event_source.py",
         "test_example_services.py",
+        "test_generated_clients.py",
         "test_import.py",
         "test_jepsen.py",
         "test_login.py",

@@ -1,5 +1,6 @@
 """Offline proofs fail unless they show something, and state their assumptions."""
 
+import html
 import json
 import subprocess
 
@@ -86,7 +87,7 @@ def test_each_proof_has_one_line_of_assumptions_beside_its_result(writ, never):
     [proof] = json.loads(never("-o json", **claim).stdout)["tests"]
     assert "no catalog covers it (mail:Send)" in proof["assumptions"]
     assert never(**claim).stderr == f"claims:2: assumes: {proof['assumptions']}\n"
-    assert proof["assumptions"] in never("-o junit", **claim).stdout
+    assert proof["assumptions"] in html.unescape(never("-o junit", **claim).stdout)
 
 
 def test_never_follows_chains_of_roles(never):
