@@ -139,7 +139,8 @@ def test_a_flipped_byte_is_found_while_the_node_runs(cluster, monkeypatch):
     )
     cluster.kill(3)
     cluster.restart(3)
-    assert len(cluster.iam(3).list_users()["Users"]) == made
+    pages = cluster.iam(3).get_paginator("list_users").paginate()
+    assert sum(len(page["Users"]) for page in pages) == made
     cluster.assert_equal_digests()
 
 
