@@ -16,9 +16,8 @@ mod client_request;
 mod day_keys;
 mod error;
 mod presigned;
+mod signer;
 mod verifier;
-
-use std::collections::BTreeSet;
 
 use hmac::{Hmac, Mac};
 use model::{Secret, Timestamp};
@@ -30,6 +29,7 @@ pub use self::client_request::ClientRequest;
 pub use self::day_keys::{DayKeys, KeyScopes, day_number};
 pub use self::error::AuthError;
 pub use self::presigned::EXPIRES_SECS_MAX;
+pub use self::signer::{sign, sign_head};
 pub use self::verifier::is_service;
 use self::{day_keys::day_key, presigned::Presigned, verifier::Verifier};
 
@@ -48,20 +48,6 @@ pub const RPC_SERVICES: &[&str] = &["writ"];
 const ALGORITHM: &str = "AWS4-HMAC-SHA256";
 const TERMINATOR: &str = "aws4_request";
 const ACCESS_KEY_ID_CHARS_MAX: usize = 128;
-/// Headers that proxies may change or drop, and so never signed by [`sign`]. As botocore has them.
-const NEVER_SIGNED: &[&str] = &[
-    "connection",
-    "expect",
-    "keep-alive",
-    "proxy-authenticate",
-    "proxy-authorization",
-    "te",
-    "trailer",
-    "transfer-encoding",
-    "upgrade",
-    "user-agent",
-    "x-amzn-trace-id",
-];
 
 /// A request as it came in, or as it will be sent.
 #[derive(Clone, Copy)]
@@ -360,42 +346,6 @@ impl SignedRequest {
             Err(AuthError::SignatureDoesNotMatch)
         }
     }
-}
-
-/// Signs a request, as a client. `request.headers` must hold `host`; all of them are signed except
-/// those that proxies change. Returns the headers to add, in place of any of the same names:
-/// `x-amz-date`, `x-amz-security-token` for temporary credentials, and `authorization`.
-/// Fails only if the query has a broken escape.
-pub fn sign(
-    request: &HttpRequest<'_>,
-    credentials: SigningCredentials<'_>,
-    scope: Scope<'_>,
-    now: Timestamp,
-) -> Result<Vec<(String, Vec<u8>)>, AuthError> {
-    let mut added = vec![("x-amz-date".to_owned(), now.to_basic().into_bytes())];
-    if let Some(token) = credentials.session_token {
-        added.push(("x-amz-security-token".to_owned(), token.expose().clone().into_bytes()));
-    }
-    let replaced = ["authorization", "x-amz-date", "x-amz-security-token"];
-    let kept = request.headers.iter().filter(|(name, _)| {
-        !replaced.contains(&name.as_str()) && !NEVER_SIGNED.contains(&name.as_str())
-    });
-    let headers = Headers::new(kept.chain(&added));
-    let signed = Vec::from_iter(BTreeSet::from_iter(headers.names()));
-    let canonical = canonical_head(request, scope.service, &headers, &signed)?;
-    let canonical = Sha256::new_with_prefix(canonical);
-    let canonical = canonical.chain_update(hex(&Sha256::digest(request.body)));
-    let key = SigningKey::derive(credentials.secret_access_key, &day(now), scope);
-    let signature = key.signature(&string_to_sign(now, scope, canonical));
-    let authorization = format!(
-        "{ALGORITHM} Credential={}/{}, SignedHeaders={}, Signature={}",
-        credentials.access_key_id,
-        scope_text(&now.to_basic(), scope),
-        signed.join(";"),
-        signature.expose()
-    );
-    added.push(("authorization".to_owned(), authorization.into_bytes()));
-    Ok(added)
 }
 
 /// The parts of an `Authorization` header.

@@ -8,7 +8,11 @@ use std::collections::BTreeMap;
 use prost::Message;
 use sha2::{Digest as _, Sha256};
 
-use super::{ProxiedRequest, Reply};
+use super::{
+    ProxiedRequest, Reply,
+    reply::{ADDED_HEADERS, STORE_URI},
+    s3::REMOVED,
+};
 use crate::InvalidField;
 
 /// The name of the gRPC service. Its only method is `Check`.
@@ -81,20 +85,33 @@ impl CheckRequest {
 }
 
 impl From<Reply> for CheckResponse {
-    fn from(Reply { status, headers, body }: Reply) -> Self {
-        let option = |(key, value): (&str, String)| HeaderOption {
-            header: Some(Header { key: key.to_owned(), value, raw_value: Vec::new() }),
-            append_action: OVERWRITE_OR_ADD,
-        };
-        let headers = headers.into_iter().map(option).collect();
-        let (code, ok_response, denied_response) = if status == 200 {
-            (GRPC_OK, Some(OkResponse { headers }), None)
+    fn from(reply: Reply) -> Self {
+        let (passes, Reply { status, mut headers, body }) = (reply.passes(), reply);
+        let mut headers_to_remove = Vec::new();
+        if headers.iter().any(|(name, _)| *name == STORE_URI) {
+            let empty = headers.extract_if(.., |(_, value)| value.is_empty());
+            headers_to_remove.extend(empty.map(|(name, _)| name).chain(REMOVED).map(Into::into));
+        }
+        let headers = headers.iter().map(|(name, value)| header_option(name, value)).collect();
+        let (code, ok_response, denied_response) = if passes {
+            (GRPC_OK, Some(OkResponse { headers, headers_to_remove }), None)
         } else {
             let status = Some(Status { code: status.into() });
             (GRPC_PERMISSION_DENIED, None, Some(DeniedResponse { status, headers, body }))
         };
         Self { status: Some(Status { code }), denied_response, ok_response }
     }
+}
+
+/// Envoy sets the path and any header directly, where nginx needs a header that describes them.
+fn header_option(name: &str, value: &str) -> HeaderOption {
+    let (key, value) = match value.split_once(": ") {
+        Some(added) if ADDED_HEADERS.contains(&name) => added,
+        _ if name == STORE_URI => (":path", value),
+        Some(_) | None => (name, value),
+    };
+    let header = Header { key: key.to_owned(), value: value.to_owned(), raw_value: Vec::new() };
+    HeaderOption { header: Some(header), append_action: OVERWRITE_OR_ADD }
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -194,4 +211,6 @@ struct DeniedResponse {
 struct OkResponse {
     #[prost(message, repeated, tag = "2")]
     headers: Vec<HeaderOption>,
+    #[prost(string, repeated, tag = "5")]
+    headers_to_remove: Vec<String>,
 }

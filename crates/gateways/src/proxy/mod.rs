@@ -1,7 +1,7 @@
 //! Finds the permissions that an HTTP request needs, for a reverse proxy that asks about it.
 //!
 //! [`forward_auth`] and [`envoy`] read the proxy's message into a [`ProxiedRequest`]. [`Router`]
-//! applies the rules of the service that the proxy names.
+//! applies the rules of the service that the proxy names, and [`S3Rules`] those of S3.
 //!
 //! **Invariants.** A request that matches no rule is refused. So is a request that the backend
 //! might read as another method, path or principal than Writ does.
@@ -21,7 +21,10 @@ use sha2::{Digest as _, Sha256};
 pub use self::{
     reply::{Refusal, Reply},
     routes::{InvalidRoute, Route, RouteRule},
-    s3::{InvalidHost, S3Host, UNKNOWN_KEYS, UPLOAD_KEYS},
+    s3::{
+        BucketList, BucketOwners, IfPresent, InvalidHost, Next, NoBucketList, S3Call, S3Host,
+        S3Refusal, S3Rules, StoreKind, StoreRequest, UNKNOWN_KEYS, UPLOAD_KEYS,
+    },
     services::{ServiceSettings, UserBy, UserHeader},
 };
 use crate::{Permission, TEXT_BYTES_MAX, entry};
@@ -72,9 +75,9 @@ impl ProxiedRequest {
             && !self.uri.to_ascii_lowercase().contains("x-amz-")
     }
 
-    /// Returns true if the body names the resources of this request to `service`.
+    /// Returns true if the rules of `service` read the body of this request.
     pub fn needs_body(&self, service: &str) -> bool {
-        service == S3 && s3::deletes_several(self)
+        service == S3 && s3::needs_body(self)
     }
 
     /// Attaches a whole body.
@@ -97,18 +100,6 @@ impl ProxiedRequest {
             (first, None) => Ok(first.map(|(_, value)| value.as_str())),
             (_, Some(_)) => Err(Refusal::Header(name.to_owned(), "is repeated")),
         }
-    }
-
-    /// Adds each header that the request has to `context`, under its condition key.
-    fn copy_headers(
-        &self,
-        keys: &[(&str, &str)],
-        context: &mut crate::Context,
-    ) -> Result<(), Refusal> {
-        for (name, key) in keys {
-            context.extend(self.header(name)?.map(|value| entry(*key, value)));
-        }
-        Ok(())
     }
 
     fn check_headers(&self) -> Result<(), Refusal> {
@@ -151,28 +142,37 @@ pub struct Routed {
     pub continues_upload: bool,
 }
 
-impl Router {
-    /// Applies the rules of `service` to a request.
-    pub fn resolve(&self, service: &str, request: &ProxiedRequest) -> Result<Routed, Refusal> {
-        request.check_headers()?;
-        let (path, query) = uri::split(&request.uri)?;
-        let mut routed = match service {
-            S3 => s3::route(&self.s3_hosts, request, path, query)?,
-            _ => routes::route(&self.routes, service, request, path, query)?,
-        };
-        for Permission { action: _, resource, context } in &mut routed.permissions {
+impl Routed {
+    /// Adds the condition keys of the client's connection, and applies the limits on sizes.
+    fn with_connection(mut self, request: &ProxiedRequest) -> Result<Self, Refusal> {
+        for Permission { action: _, resource, context } in &mut self.permissions {
             context.push(entry("aws:SourceIp", request.source.to_canonical().to_string()));
             context.push(entry("aws:SecureTransport", request.secure.to_string()));
-            let keys = [("user-agent", "aws:UserAgent"), ("referer", "aws:Referer")];
-            request.copy_headers(&keys, context)?;
+            for (name, key) in [("user-agent", "aws:UserAgent"), ("referer", "aws:Referer")] {
+                context.extend(request.header(name)?.map(|value| entry(key, value)));
+            }
             within("resource", resource, TEXT_BYTES_MAX)?;
             let is_long = |value: &String| value.len() > TEXT_BYTES_MAX;
             let long = context.extract_if(.., |(_, values)| values.iter().any(is_long));
-            routed.unknown_keys.extend(long.map(|(key, _)| key));
+            self.unknown_keys.extend(long.map(|(key, _)| key));
         }
-        routed.unknown_keys.sort();
-        routed.unknown_keys.dedup();
-        Ok(routed)
+        self.unknown_keys.sort();
+        self.unknown_keys.dedup();
+        Ok(self)
+    }
+}
+
+impl Router {
+    /// Applies the rules of `service` to a request that the proxy will pass on unchanged.
+    pub fn resolve(&self, service: &str, request: &ProxiedRequest) -> Result<Routed, Refusal> {
+        if service == S3 {
+            let rules = S3Rules::new(self.s3_hosts.clone(), BucketOwners::default(), None);
+            let call = rules.resolve(request).map_err(S3Refusal::into_shared)?;
+            return (call.next == Next::Pass).then_some(call.routed).ok_or(Refusal::NoRoute);
+        }
+        request.check_headers()?;
+        let (path, query) = uri::split(&request.uri)?;
+        routes::route(&self.routes, service, request, path, query)?.with_connection(request)
     }
 
     // A method of release 55342988. It refuses each request that permissions alone cannot express.

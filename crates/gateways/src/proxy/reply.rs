@@ -1,13 +1,33 @@
 //! The HTTP replies for a proxy and its client.
 //!
-//! **Invariants.** Every refusal of a client has status 401 or 403, because nginx turns any other
-//! status into a 500.
+//! **Invariants.** A subrequest gets status 200 only if the request may pass. Its refusal of a
+//! client has status 401 or 403, because nginx turns any other status into a 500.
 
 use quick_xml::escape::escape;
 use serde_json::json;
 use thiserror::Error;
 
 use super::{PRINCIPAL_HEADER, S3};
+
+/// Marks a reply that is for the client, whatever its status.
+const ANSWER: &str = "x-writ-answer";
+/// The path and the query that the proxy must send to the store.
+pub(super) const STORE_URI: &str = "x-writ-uri";
+/// Each has a header for the proxy to add, as `NAME: VALUE`. nginx can only read fixed names.
+pub(super) const ADDED_HEADERS: [&str; 10] = [
+    "x-writ-header-0",
+    "x-writ-header-1",
+    "x-writ-header-2",
+    "x-writ-header-3",
+    "x-writ-header-4",
+    "x-writ-header-5",
+    "x-writ-header-6",
+    "x-writ-header-7",
+    "x-writ-header-8",
+    "x-writ-header-9",
+];
+/// nginx reads the headers of a reply into one buffer, by default of 4 KiB.
+const MESSAGE_BYTES_MAX: usize = 2048;
 
 /// The reason why a client's request does not pass.
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
@@ -61,7 +81,23 @@ pub enum Refusal {
     },
 }
 
-/// An HTTP reply. Status 200 lets the request pass; the client receives any other reply.
+impl Refusal {
+    /// Returns the status and the error code for a client of `service`.
+    pub(super) fn code(&self, service: &str) -> (u16, &str) {
+        let unauthenticated = if service == S3 { 403 } else { 401 };
+        match self {
+            Self::Ambiguous(_) => (403, "InvalidURI"),
+            Self::Header(..) | Self::TooLong { .. } => (403, "InvalidRequest"),
+            Self::NoRoute | Self::MultiObjectDelete => (403, "UnsupportedOperation"),
+            Self::WrongService(_) => (unauthenticated, "SignatureDoesNotMatch"),
+            Self::Unauthenticated { code, .. } => (unauthenticated, code.as_str()),
+            Self::KeyList(_) => (403, "MalformedXML"),
+            Self::Denied { .. } | Self::UnknownUser => (403, "AccessDenied"),
+        }
+    }
+}
+
+/// An HTTP reply. Unless it [lets the request pass](Self::passes), the client receives it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Reply {
     /// The HTTP status.
@@ -86,16 +122,7 @@ impl Reply {
 
     /// Refuses a client's request to `service`.
     pub fn refuse(service: &str, refusal: &Refusal) -> Self {
-        let unauthenticated = if service == S3 { 403 } else { 401 };
-        let (status, code) = match refusal {
-            Refusal::Ambiguous(_) => (403, "InvalidURI"),
-            Refusal::Header(..) | Refusal::TooLong { .. } => (403, "InvalidRequest"),
-            Refusal::NoRoute | Refusal::MultiObjectDelete => (403, "UnsupportedOperation"),
-            Refusal::WrongService(_) => (unauthenticated, "SignatureDoesNotMatch"),
-            Refusal::Unauthenticated { code, .. } => (unauthenticated, code.as_str()),
-            Refusal::KeyList(_) => (403, "MalformedXML"),
-            Refusal::Denied { .. } | Refusal::UnknownUser => (403, "AccessDenied"),
-        };
+        let (status, code) = refusal.code(service);
         Self::error(service, status, code, &refusal.to_string())
     }
 
@@ -112,6 +139,52 @@ impl Reply {
         if status == 401 {
             headers.push(("www-authenticate", "Bearer, AWS4-HMAC-SHA256".to_owned()));
         }
+        if service == S3 {
+            headers.push(("x-writ-message", as_header(message)));
+        }
         Self { status, headers, body }
     }
+
+    /// Returns true if the proxy must pass the request on.
+    pub fn passes(&self) -> bool {
+        self.status == 200 && !self.is_answer()
+    }
+
+    /// Returns the reply for a proxy that passes the request on at status 200.
+    #[must_use]
+    pub fn for_subrequest(self) -> Self {
+        match (self.is_answer(), self.status) {
+            (true, 200) => {
+                let message = "Writ answers this call itself, so the proxy must send it to \
+                    /v1/forward-auth/nginx-redirect/s3 or use ext_authz";
+                Self::error(S3, 403, "UnsupportedOperation", message)
+            }
+            (true, _) => Self { status: 403, ..self },
+            (false, _) => self,
+        }
+    }
+
+    pub(super) fn into_answer(mut self) -> Self {
+        self.headers.push((ANSWER, "true".to_owned()));
+        self
+    }
+
+    fn is_answer(&self) -> bool {
+        self.headers.iter().any(|(name, _)| *name == ANSWER)
+    }
+}
+
+/// Returns the start of a message as XML text in ASCII, from which nginx can build an error.
+fn as_header(message: &str) -> String {
+    let mut text = String::new();
+    for c in message.chars() {
+        match c {
+            _ if text.len() >= MESSAGE_BYTES_MAX => break,
+            _ if c.is_control() => text.push(' '),
+            _ if c.is_ascii() && !"<>&".contains(c) => text.push(c),
+            _ => text += &format!("&#{};", u32::from(c)),
+        }
+    }
+    // A header loses its last spaces, and a key can end in one.
+    text.strip_suffix(' ').map_or_else(|| text.clone(), |start| format!("{start}&#32;"))
 }

@@ -283,7 +283,7 @@ fn check(service: &str, table: &str) {
     }
 }
 
-fn request(input: &str) -> ProxiedRequest {
+pub(super) fn request(input: &str) -> ProxiedRequest {
     let mut words = input.split_whitespace();
     let (method, uri) = (words.next().unwrap().to_owned(), words.next().unwrap().to_owned());
     let host = (!input.contains(" host=")).then_some("host=s3.test");

@@ -1,15 +1,16 @@
 //! Decodes paths and queries, and refuses the forms that servers read in different ways.
 //!
-//! **Invariants.** Nothing is normalized: the backend gets the original URI and might normalize it
+//! **Invariants.** Nothing is normalized: the backend may get the original URI and normalize it
 //! differently. A decoded path has the same segments as the escaped one.
 
 use std::collections::BTreeMap;
 
-use percent_encoding::percent_decode_str;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 
 use super::{Refusal, Refusal::Ambiguous, within};
 
 const URI_BYTES_MAX: usize = 16 << 10;
+const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
 
 /// Splits a request target into its path, without the first slash, and its query.
 pub(super) fn split(uri: &str) -> Result<(&str, &str), Refusal> {
@@ -49,13 +50,22 @@ pub(super) fn has_second_reading(path: &str) -> bool {
 
 /// Refuses a decoded relative path that a file system would resolve to another path.
 pub(super) fn check_segments(path: &str) -> Result<(), Refusal> {
-    let is_dots =
-        |segment: &str| matches!(segment.split(';').next().map(str::trim), Some("." | ".."));
     if path.contains(|c: char| c == '\\' || c.is_control()) {
         Err(Ambiguous("a backslash or a control character"))
     } else if path.starts_with('/') || path.contains("//") {
         Err(Ambiguous("an empty segment"))
-    } else if path.split('/').any(is_dots) {
+    } else {
+        check_dots(path)
+    }
+}
+
+/// Refuses a decoded path with a dot segment or a control character.
+pub(super) fn check_dots(path: &str) -> Result<(), Refusal> {
+    let is_dots =
+        |segment: &str| matches!(segment.split(';').next().map(str::trim), Some("." | ".."));
+    if path.contains(char::is_control) {
+        Err(Ambiguous("a control character"))
+    } else if path.split(['/', '\\']).any(is_dots) {
         Err(Ambiguous("a dot segment"))
     } else {
         Ok(())
@@ -101,6 +111,11 @@ pub(super) fn decode(escaped: &str) -> Result<String, Refusal> {
     }
     let text = percent_decode_str(escaped).decode_utf8();
     text.map(Into::into).map_err(|_| Ambiguous("invalid UTF-8"))
+}
+
+/// Escapes all but the unreserved characters.
+pub(super) fn encode(text: &str) -> String {
+    utf8_percent_encode(text, RESERVED).to_string()
 }
 
 /// Yields the byte of each `%XX`, and `None` for each other percent sign.

@@ -4,7 +4,7 @@ use std::{net::Ipv4Addr, path::PathBuf};
 
 use clap::{Args, Subcommand};
 use cli_common::options::Format;
-use gateways::proxy::{ProxiedRequest, Refusal, Routed, Router, S3};
+use gateways::proxy::{ProxiedRequest, Refusal, Routed, Router, S3, S3Refusal};
 use serde_json::{Value, json};
 use thiserror::Error;
 
@@ -63,7 +63,8 @@ pub enum RouteError {
 /// When the configuration is unusable, or the rules refuse the request.
 pub fn run(Command::Test(test): Command) -> Result<String, RouteError> {
     let Test { method, url, service, header, config, output, gateways } = test;
-    let router = Config::load(Flags { config, gateways, ..Flags::default() })?.gateways.router();
+    let settings = Config::load(Flags { config, gateways, ..Flags::default() })?.gateways;
+    let router = settings.router();
     let mut services: Vec<_> = router.routes.iter().map(|it| it.rule().service.clone()).collect();
     services.extend((!router.s3_hosts.is_empty()).then(|| S3.to_owned()));
     services.sort();
@@ -74,8 +75,20 @@ pub fn run(Command::Test(test): Command) -> Result<String, RouteError> {
         (None, [only]) => only.clone(),
         (Some(_) | None, _) => return Err(RouteError::Service(services)),
     };
-    let routed = router.resolve(&service, &request(&method, &url, header))?;
+    let request = &request(&method, &url, header);
+    let routed = match service.as_str() {
+        S3 => settings.s3_rules().resolve(request).map_err(with_reason)?.routed,
+        _ => router.resolve(&service, request)?,
+    };
     Ok(output.render(describe(&router, &routed), || to_json(&routed)))
+}
+
+/// Keeps the reason of a refusal that only S3 has, in the one variant with a free message.
+fn with_reason(refusal: S3Refusal) -> Refusal {
+    if let S3Refusal::Request(shared) = refusal {
+        return shared;
+    }
+    Refusal::Unauthenticated { code: refusal.code().1.to_owned(), message: refusal.to_string() }
 }
 
 fn parse_header(text: &str) -> Result<(String, String), &'static str> {

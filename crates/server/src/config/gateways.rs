@@ -4,14 +4,14 @@ use std::path::PathBuf;
 
 use clap::Args;
 use gateways::proxy::UserBy;
-use gateways::proxy::{Route, Router, S3Host, ServiceSettings};
+use gateways::proxy::{BucketOwners, Route, Router, S3Host, S3Rules, ServiceSettings};
 use identity::{
     authz::ways_in::{Opening, WayIn},
     sts::web_identity::bearer::Mapping,
 };
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
-use super::{TokenRule, VisitorRule};
+use super::{ConfigError, S3StoreSettings, StoreFiles, TokenRule, VisitorRule};
 
 /// The rules that map proxied requests to actions and resources.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -21,6 +21,10 @@ pub struct GatewaySettings {
     pub routes: Vec<Route>,
     /// The host names for the built-in S3 rules.
     pub s3_hosts: Vec<S3Host>,
+    /// The account that owns each bucket.
+    pub s3_buckets: BucketOwners,
+    /// The store for which the node signs.
+    pub s3_store: Option<S3StoreSettings>,
     /// The services whose users sign in at the proxy.
     pub services: Vec<ServiceSettings>,
     /// The rules for clients' JWTs, in order.
@@ -45,6 +49,16 @@ pub struct GatewayFlags {
     /// virtual-hosted buckets. The rules refuse every other host.
     #[arg(long, env = "WRIT_GATEWAYS_S3_HOSTS", value_delimiter = ',')]
     pub gateways_s3_hosts: Option<Vec<S3Host>>,
+    /// The accounts that own the buckets, as a TOML table from a bucket's name, or a prefix with a
+    /// final `*`, to an account id. The longest match applies, and any other bucket is refused.
+    /// Without it, every bucket belongs to the account of the proxy that asks.
+    #[arg(long, env = "WRIT_GATEWAYS_S3_BUCKETS", value_parser = parse_table::<BucketOwners>)]
+    pub gateways_s3_buckets: Option<BucketOwners>,
+    /// The S3 store for which this node signs allowed requests, as a TOML table with `url`,
+    /// `credentials_file` and `proxies`. `kind`, `region` and `ca_file` are optional. It needs
+    /// `gateways.s3_buckets`.
+    #[arg(long, env = "WRIT_GATEWAYS_S3_STORE", value_parser = parse_table::<S3StoreSettings>)]
+    pub gateways_s3_store: Option<S3StoreSettings>,
     /// The services whose users sign in at the proxy, as a TOML array of tables with `name`,
     /// `user_header` and an optional `user_by` (`name` or `external_id`). The proxy must overwrite
     /// that header in every request.
@@ -67,9 +81,34 @@ impl GatewaySettings {
         Router { routes: self.routes.clone(), s3_hosts: self.s3_hosts.clone() }
     }
 
+    pub(crate) fn s3_rules(&self) -> S3Rules {
+        let kind = self.s3_store.as_ref().map(|store| store.kind);
+        S3Rules::new(self.s3_hosts.clone(), self.s3_buckets.clone(), kind)
+    }
+
+    /// Checks the settings of the S3 store, if there is one, and reads its files.
+    pub(crate) fn store_files(&self) -> Result<Option<StoreFiles>, ConfigError> {
+        let Some(store) = &self.s3_store else { return Ok(None) };
+        let fault = if self.s3_hosts.is_empty() || self.s3_buckets.is_empty() {
+            Some("`gateways.s3_store` needs `gateways.s3_hosts` and `gateways.s3_buckets`")
+        } else {
+            store.fault()
+        };
+        fault.map_or_else(|| store.read_files().map(Some), |it| Err(ConfigError::Contradiction(it)))
+    }
+
     /// Returns the ways in that these settings open.
     pub(crate) fn openings(&self) -> Vec<Opening> {
-        let Self { tokens, visitors, services, routes: _, s3_hosts: _, source: _ } = self;
+        let Self {
+            tokens,
+            visitors,
+            services,
+            routes: _,
+            source: _,
+            s3_hosts: _,
+            s3_buckets: _,
+            s3_store: _,
+        } = self;
         let proxies = services.iter().map(|ServiceSettings { name: _, user_header, user_by }| {
             let header = String::from(user_header.clone());
             let mapping = match user_by {
@@ -88,6 +127,8 @@ impl GatewaySettings {
         let GatewayFlags {
             gateways_routes: routes,
             gateways_s3_hosts: hosts,
+            gateways_s3_buckets: buckets,
+            gateways_s3_store: store,
             gateways_services: services,
             gateways_tokens: tokens,
             gateways_visitors: visitors,
@@ -98,6 +139,10 @@ impl GatewaySettings {
         if let Some(hosts) = hosts {
             self.s3_hosts = hosts;
         }
+        if let Some(buckets) = buckets {
+            self.s3_buckets = buckets;
+        }
+        self.s3_store = store.or(self.s3_store.take());
         if let Some(services) = services {
             self.services = services.into();
         }
@@ -111,5 +156,9 @@ impl GatewaySettings {
 }
 
 pub(super) fn parse_tables<T: DeserializeOwned>(text: &str) -> Result<Box<[T]>, toml::de::Error> {
+    parse_table(text)
+}
+
+fn parse_table<T: DeserializeOwned>(text: &str) -> Result<T, toml::de::Error> {
     text.trim().parse::<toml::Value>()?.try_into()
 }

@@ -22,6 +22,7 @@ mod network;
 mod profile;
 mod rate_limits;
 mod reference;
+mod s3_store;
 mod signing_keys;
 mod single_sign_on;
 mod telemetry;
@@ -48,6 +49,8 @@ pub use self::health::{HealthFlags, HealthSettings};
 pub(crate) use self::profile::profile_fault;
 pub use self::profile::{ProfileFlags, ProfileName, ProfileSettings};
 pub use self::rate_limits::{RateLimitFlags, RateLimitSettings};
+pub use self::s3_store::S3StoreSettings;
+pub(crate) use self::s3_store::StoreFiles;
 pub(crate) use self::signing_keys::KeyLimit;
 pub use self::signing_keys::{SigningKeyFlags, SigningKeySettings};
 pub use self::single_sign_on::SingleSignOn;
@@ -502,7 +505,7 @@ impl Config {
         } else if !self.web_identity.issuer_url.as_ref().is_none_or(|url| is_issuer_url(url)) {
             "`web_identity.issuer_url` is a URL that does not end with `/`"
         } else {
-            return Ok(self);
+            return self.gateways.store_files().map(|_| self);
         };
         Err(ConfigError::Contradiction(wrong))
     }

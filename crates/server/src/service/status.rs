@@ -32,6 +32,8 @@ pub(crate) struct Process {
     pub(crate) config: Arc<Config>,
     /// Returns the text of `/metrics`.
     pub(crate) scrape: Box<dyn Fn() -> String + Send + Sync>,
+    /// Returns true if the node's S3 rules give each bucket to the account of the proxy that asks.
+    pub(crate) lacks_bucket_owners: Box<dyn Fn() -> bool + Send + Sync>,
 }
 
 pub(crate) async fn cluster(call: Call) -> Result<v1::GetStatusReply, Error> {
@@ -82,6 +84,18 @@ pub(crate) async fn node_and_process(
             check: "settings".to_owned(),
             text: "this writer records no audit trail".to_owned(),
             remedy: "restart it with `audit.enabled = true`".to_owned(),
+            is_warning: true,
+        });
+    }
+    let accounts = call.guard.cluster.core.peek(|node| node.control().accounts().len())?;
+    if accounts > 1 && (process.lacks_bucket_owners)() {
+        reply.faults.push(v1::NodeFault {
+            check: "settings".to_owned(),
+            text: "several accounts share the S3 gateway, and its buckets have no owners"
+                .to_owned(),
+            remedy: "set `gateways.s3_buckets`: without it, each account with a proxy of its own \
+                reaches every bucket"
+                .to_owned(),
             is_warning: true,
         });
     }

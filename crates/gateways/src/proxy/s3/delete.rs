@@ -1,10 +1,8 @@
 //! Reads the keys in the body of `DeleteObjects`.
 //!
-//! **Invariants.** XML parsers differ on comments, CDATA, prefixes, entities and repeated elements.
-//! A body with any of these is refused, so the store finds no key that Writ has not seen.
+//! **Invariants.** A body with an unknown or a repeated element is refused.
 
-use quick_xml::{Reader, escape::unescape, events::Event};
-
+use super::xml::{Unreadable, Xml};
 use crate::proxy::Refusal::{self, KeyList};
 
 /// S3's limit.
@@ -21,31 +19,25 @@ pub(super) struct Object {
 }
 
 pub(super) fn parse(body: &[u8]) -> Result<Vec<Object>, Refusal> {
-    let text = str::from_utf8(body).map_err(|_| KeyList("is not UTF-8"))?;
-    // The reader skips a byte order mark, and its positions would then be wrong.
-    if text.starts_with('\u{feff}') {
+    let (mut xml, mut objects) = (Xml::new(body).map_err(refusal)?, Vec::new());
+    if xml.next_child().map_err(refusal)?.as_deref() != Some("Delete") {
         return Err(MALFORMED);
     }
-    let (mut reader, mut objects) = (Reader::from_str(text), Vec::new());
-    if next_child(&mut reader)?.as_deref() != Some("Delete") {
-        return Err(MALFORMED);
-    }
-    while let Some(name) = next_child(&mut reader)? {
+    while let Some(name) = xml.next_child().map_err(refusal)? {
         match name.as_str() {
             "Object" if objects.len() == OBJECTS_MAX => return Err(KeyList("has over 1000 keys")),
-            "Object" => objects.push(object(&mut reader, text)?),
-            "Quiet" => drop(content(&mut reader, text)?),
+            "Object" => objects.push(object(&mut xml)?),
+            "Quiet" => drop(xml.content().map_err(refusal)?),
             _ => return Err(MALFORMED),
         }
     }
-    let rest = text.get(position(&reader)..).unwrap_or_default();
-    if objects.is_empty() || !rest.trim().is_empty() { Err(MALFORMED) } else { Ok(objects) }
+    if objects.is_empty() || !xml.is_finished() { Err(MALFORMED) } else { Ok(objects) }
 }
 
-fn object(reader: &mut Reader<&[u8]>, text: &str) -> Result<Object, Refusal> {
+fn object(xml: &mut Xml<'_>) -> Result<Object, Refusal> {
     let (mut key, mut version) = (None, None);
-    while let Some(name) = next_child(reader)? {
-        let value = content(reader, text)?;
+    while let Some(name) = xml.next_child().map_err(refusal)? {
+        let value = xml.content().map_err(refusal)?;
         match name.as_str() {
             // A store may ignore an empty id, or read an empty key as the bucket.
             "Key" | "VersionId" if value.is_empty() => {
@@ -60,53 +52,11 @@ fn object(reader: &mut Reader<&[u8]>, text: &str) -> Result<Object, Refusal> {
     Ok(Object { key: key.ok_or(MALFORMED)?, version })
 }
 
-/// Opens the next child and returns its name, or closes the current element and returns `None`.
-fn next_child(reader: &mut Reader<&[u8]>) -> Result<Option<String>, Refusal> {
-    loop {
-        match reader.read_event().map_err(|_| MALFORMED)? {
-            Event::Start(start) => return Ok(Some(start.name().as_ref().to_owned())),
-            Event::End(_) => return Ok(None),
-            Event::Text(text) if text.trim().is_empty() => {}
-            Event::Decl(declaration) => {
-                let is_utf8 = |name: Result<_, _>| {
-                    name.is_ok_and(|it: std::borrow::Cow<'_, str>| it.eq_ignore_ascii_case("utf-8"))
-                };
-                declaration
-                    .encoding()
-                    .is_none_or(is_utf8)
-                    .then_some(())
-                    .ok_or(KeyList("is not UTF-8"))?;
-            }
-            Event::Empty(_)
-            | Event::Text(_)
-            | Event::CData(_)
-            | Event::Comment(_)
-            | Event::PI(_)
-            | Event::DocType(_)
-            | Event::GeneralRef(_)
-            | Event::Eof => return Err(MALFORMED),
-        }
+fn refusal(cause: Unreadable) -> Refusal {
+    match cause {
+        Unreadable::Encoding => KeyList("is not UTF-8"),
+        Unreadable::Malformed => MALFORMED,
     }
-}
-
-/// Reads the text of the current element, and closes it.
-fn content(reader: &mut Reader<&[u8]>, text: &str) -> Result<String, Refusal> {
-    let start = position(reader);
-    loop {
-        let end = position(reader);
-        let event = reader.read_event().map_err(|_| MALFORMED)?;
-        if matches!(event, Event::End(_)) {
-            let escaped = text.get(start..end).ok_or(MALFORMED)?;
-            return unescape(escaped).map(Into::into).map_err(|_| MALFORMED);
-        }
-        if !matches!(event, Event::Text(_) | Event::GeneralRef(_)) {
-            return Err(MALFORMED);
-        }
-    }
-}
-
-fn position(reader: &Reader<&[u8]>) -> usize {
-    usize::try_from(reader.buffer_position()).unwrap_or(usize::MAX)
 }
 
 #[cfg(test)]

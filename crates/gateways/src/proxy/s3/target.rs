@@ -1,7 +1,7 @@
 //! Finds the bucket and the key of an S3 call.
 //!
-//! **Invariants.** The host can name the bucket, so an unlisted host is refused. A key that stores
-//! read in several ways yields an ARN for each reading.
+//! **Invariants.** The host can name the bucket, so an unlisted host is refused. A key that the
+//! store may read in several ways yields an ARN for each reading.
 
 use std::str::FromStr;
 
@@ -9,7 +9,8 @@ use percent_encoding::percent_decode_str;
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
-use crate::proxy::{Refusal, uri, within};
+use super::habits::{INTERNAL, StoreKind, VERSIONS, is_internal};
+use crate::proxy::{Refusal, Refusal::Ambiguous, uri, within};
 
 const KEY_BYTES_MAX: usize = 1024;
 const ARN_PREFIX: &str = "arn:aws:s3:::";
@@ -60,67 +61,132 @@ pub(super) fn hosted_bucket<'a>(
     Err(Refusal::Header("host".to_owned(), problem))
 }
 
-fn is_dns_name(name: &str) -> bool {
+pub(super) fn is_dns_name(name: &str) -> bool {
     let is_plain = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-';
     name.split('.').all(|label| !label.is_empty() && label.chars().all(is_plain))
 }
 
-/// The target of a call.
-pub(super) enum Target {
+/// Returns the bucket in an ARN that [`Target::arns`] has made.
+pub(super) fn bucket_in(arn: &str) -> Option<&str> {
+    arn.strip_prefix(ARN_PREFIX)?.split('/').next().filter(|bucket| *bucket != "*")
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Level {
     Service,
-    /// The bucket's name.
-    Bucket(String),
-    /// The ARN of each reading of the key.
-    Object(Vec<String>),
+    Bucket,
+    Object,
+}
+
+/// The target of a call, decoded. The service has no bucket, and a bucket has no key.
+pub(super) struct Target {
+    pub(super) bucket: String,
+    pub(super) key: String,
+    /// The other keys that the store may take this one for, apart from a final slash.
+    aliases: Vec<String>,
 }
 
 impl Target {
     /// Parses the escaped `BUCKET/KEY` of a request's path.
-    pub(super) fn of_path(path: &str) -> Result<Self, Refusal> {
-        Self::of_decoded(&uri::decode_once(without_plus(path)?)?)
+    pub(super) fn of_path(path: &str, store: Option<StoreKind>) -> Result<Self, Refusal> {
+        match store {
+            Some(_) => Self::of_header(path, store),
+            None => Self::of_decoded(&uri::decode_once(without_plus(path)?)?, store),
+        }
     }
 
-    /// Parses the escaped `BUCKET/KEY` of a header, which no router or servlet container reads.
-    pub(super) fn of_header(path: &str) -> Result<Self, Refusal> {
-        Self::of_decoded(&uri::decode(without_plus(path)?)?)
+    /// Parses an escaped `BUCKET/KEY` that no router or servlet container will read.
+    pub(super) fn of_header(path: &str, store: Option<StoreKind>) -> Result<Self, Refusal> {
+        let decoded = match store {
+            // AWS reads a plus as a space, and the store gets the key in one exact spelling.
+            Some(_) => uri::decode(&path.replace('+', " "))?,
+            None => uri::decode(without_plus(path)?)?,
+        };
+        Self::of_decoded(&decoded, store)
     }
 
-    pub(super) fn of_decoded(path: &str) -> Result<Self, Refusal> {
-        uri::check_segments(path)?;
-        match path.split_once('/').unwrap_or((path, "")) {
-            ("", _) => Ok(Self::Service),
-            (bucket, _) if !is_dns_name(bucket) => {
-                Err(Refusal::Ambiguous("an invalid bucket name"))
+    pub(super) fn of_decoded(path: &str, store: Option<StoreKind>) -> Result<Self, Refusal> {
+        let kind = store.unwrap_or_default();
+        check_key(path, kind)?;
+        let (bucket, key) = path.split_once('/').unwrap_or((path, ""));
+        if !path.is_empty() && !is_dns_name(bucket) {
+            return Err(Ambiguous("an invalid bucket name"));
+        }
+        check_key(key, kind)?;
+        within("key", key, KEY_BYTES_MAX)?;
+        if store.is_some() && key.split('/').any(|segment| is_internal(kind, segment)) {
+            return Err(INTERNAL);
+        }
+        let aliases = if kind.keeps_files() { aliases(key)? } else { Vec::new() };
+        Ok(Self { bucket: bucket.to_owned(), key: key.to_owned(), aliases })
+    }
+
+    pub(super) fn level(&self) -> Level {
+        match (self.bucket.is_empty(), self.key.is_empty()) {
+            (true, _) => Level::Service,
+            (false, true) => Level::Bucket,
+            (false, false) => Level::Object,
+        }
+    }
+
+    /// Returns the ARN of each reading.
+    pub(super) fn arns(&self, slash: FinalSlash) -> Vec<String> {
+        let Self { bucket, key, aliases } = self;
+        match self.level() {
+            Level::Service => vec![format!("{ARN_PREFIX}*")],
+            Level::Bucket => vec![format!("{ARN_PREFIX}{bucket}")],
+            Level::Object => {
+                let keys = [key].into_iter().chain(aliases).flat_map(|key| {
+                    let slashless = key.strip_suffix('/').filter(|_| slash == FinalSlash::Dropped);
+                    [Some(key.as_str()), slashless]
+                });
+                keys.flatten().map(|key| format!("{ARN_PREFIX}{bucket}/{key}")).collect()
             }
-            (bucket, "") => Ok(Self::Bucket(bucket.to_owned())),
-            (_, key) => within("key", key, KEY_BYTES_MAX).and_then(|()| readings(path)),
         }
     }
 
-    pub(super) fn arns(&self) -> Vec<String> {
-        match self {
-            Self::Service => vec![format!("{ARN_PREFIX}*")],
-            Self::Bucket(name) => vec![format!("{ARN_PREFIX}{name}")],
-            Self::Object(arns) => arns.clone(),
+    /// Returns the path in the only spelling that Signature Version 4 allows.
+    pub(super) fn path(&self) -> String {
+        let slash = if self.key.is_empty() { "" } else { "/" };
+        format!("/{}{slash}{}", self.bucket, uri::encode(&self.key).replace("%2F", "/"))
+    }
+}
+
+/// The way in which the store may read the last slash of `KEY/`.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum FinalSlash {
+    Kept,
+    Dropped,
+}
+
+/// Refuses a key or a prefix that the store would resolve to another one.
+pub(super) fn check_key(key: &str, kind: StoreKind) -> Result<(), Refusal> {
+    match kind {
+        StoreKind::Other | StoreKind::Seaweedfs => uri::check_segments(key),
+        StoreKind::Minio => uri::check_segments(&key.replace('\\', "-")).and(uri::check_dots(key)),
+        // Garage drops the first slash of a key. A proxy may resolve dot segments.
+        StoreKind::Garage | StoreKind::Exact if key.starts_with('/') => {
+            Err(Ambiguous("a key that starts with a slash"))
         }
+        StoreKind::Garage | StoreKind::Exact => uri::check_dots(key),
     }
 }
 
 /// Some stores read a plus in a key as a space.
 fn without_plus(path: &str) -> Result<&str, Refusal> {
-    if path.contains('+') { Err(Refusal::Ambiguous("an unescaped plus")) } else { Ok(path) }
+    if path.contains('+') { Err(Ambiguous("an unescaped plus")) } else { Ok(path) }
 }
 
-/// A store may decode a key twice, and a store on a file system reads `key/` as `key`.
-fn readings(path: &str) -> Result<Target, Refusal> {
-    let mut paths = vec![path.to_owned()];
-    if uri::has_second_reading(path) {
-        let again = percent_decode_str(path).decode_utf8_lossy();
+/// A store may decode a key twice, or serve the file in which it keeps another key.
+fn aliases(key: &str) -> Result<Vec<String>, Refusal> {
+    let mut aliases = Vec::new();
+    if uri::has_second_reading(key) {
+        let again = percent_decode_str(key).decode_utf8_lossy();
         if uri::has_second_reading(&again) || uri::check_segments(&again).is_err() {
-            return Err(Refusal::Ambiguous("a double escape"));
+            return Err(Ambiguous("a double escape"));
         }
-        paths.push(again.into_owned());
+        aliases.push(again.into_owned());
     }
-    let with_slashless = paths.iter().flat_map(|it| [Some(it.as_str()), it.strip_suffix('/')]);
-    Ok(Target::Object(with_slashless.flatten().map(|it| format!("{ARN_PREFIX}{it}")).collect()))
+    aliases.extend(key.split_once(&format!("{VERSIONS}/")).map(|(own, _)| own.to_owned()));
+    Ok(aliases)
 }

@@ -200,18 +200,28 @@ pub(super) const S3: Table = Table {
         ("bucket", "arn:${Partition}:s3:::${BucketName}", S3_KEYS),
         ("object", "arn:${Partition}:s3:::${BucketName}/${ObjectName}", S3_KEYS),
     ],
-    key_types: &[("Numeric", "s3:max-keys"), ("String", "s3:delimiter s3:prefix s3:versionid")],
+    key_types: &[
+        ("Numeric", "s3:max-keys"),
+        ("String", "s3:delimiter s3:prefix s3:versionid s3:RequestObjectTag/${TagKey}"),
+        ("ArrayOfString", "s3:RequestObjectTagKeys"),
+    ],
     permissions_management: "BypassGovernanceRetention PutBucketAcl PutBucketOwnershipControls
-        PutObjectAcl PutObjectVersionAcl",
+        PutBucketPolicy PutObjectAcl PutObjectVersionAcl",
     groups: &[
         Group {
             resources: "accesspoint object",
             keys: "s3:versionid",
-            actions: "GetObject PutObject DeleteObject AbortMultipartUpload
-                BypassGovernanceRetention DeleteObjectTagging DeleteObjectVersion GetObjectAcl
-                GetObjectAttributes GetObjectTagging GetObjectVersion GetObjectVersionAttributes
-                ListMultipartUploadParts PutObjectAcl PutObjectLegalHold PutObjectRetention
-                PutObjectTagging",
+            actions: "GetObject DeleteObject AbortMultipartUpload DeleteObjectTagging
+                DeleteObjectVersion DeleteObjectVersionTagging GetObjectAcl GetObjectAttributes
+                GetObjectLegalHold GetObjectRetention GetObjectTagging GetObjectVersion
+                GetObjectVersionAcl GetObjectVersionAttributes GetObjectVersionTagging
+                ListMultipartUploadParts PutObjectVersionAcl",
+        },
+        Group {
+            resources: "accesspoint object",
+            keys: "s3:versionid s3:RequestObjectTag/${TagKey} s3:RequestObjectTagKeys",
+            actions: "PutObject BypassGovernanceRetention PutObjectAcl PutObjectLegalHold
+                PutObjectRetention PutObjectTagging PutObjectVersionTagging",
         },
         Group {
             resources: "accesspoint bucket",
@@ -223,12 +233,14 @@ pub(super) const S3: Table = Table {
             keys: "",
             actions: "CreateBucket DeleteBucket GetBucketAcl GetBucketLocation GetBucketTagging
                 GetBucketVersioning PutBucketAcl PutBucketObjectLockConfiguration
-                PutBucketOwnershipControls PutBucketVersioning",
+                PutBucketOwnershipControls PutBucketVersioning GetBucketCORS PutBucketCORS
+                GetBucketObjectLockConfiguration GetBucketPolicy PutBucketTagging
+                GetEncryptionConfiguration PutEncryptionConfiguration GetLifecycleConfiguration
+                PutLifecycleConfiguration",
         },
         // The gateway checks this action on the ARN of all buckets.
         Group { resources: "bucket", keys: "s3:prefix", actions: "ListAllMyBuckets" },
     ],
-    others: "GetBucketAbac GetBucketLogging GetBucketObjectLockConfiguration
-        GetBucketOwnershipControls GetObjectLegalHold GetObjectRetention GetObjectVersionAcl
-        PutBucketAbac PutBucketLogging PutBucketTagging PutObjectVersionAcl",
+    others: "GetBucketAbac GetBucketLogging GetBucketOwnershipControls PutBucketAbac
+        PutBucketLogging PutBucketPolicy GetReplicationConfiguration PutReplicationConfiguration",
 };

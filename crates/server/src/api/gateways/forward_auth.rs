@@ -26,7 +26,8 @@ enum Form {
     Plain,
     /// `X-Original-URL` and `X-Original-Method` describe it.
     IngressNginx,
-    /// Like `Plain`, for nginx's `proxy_pass`. Unlike `auth_request`, that can send the body.
+    /// Like `Plain`, for nginx's `proxy_pass`. Unlike `auth_request`, that can send the body, and
+    /// gives the client any reply.
     NginxRedirect,
 }
 
@@ -53,11 +54,19 @@ impl GatewaysHttp {
         };
         let mut request = request.map_err(invalid)?;
         if request.needs_body(service) {
-            request.set_body(&self.callers.body(client, body).await?.bytes);
+            // The subrequest of `auth_request` has no body, whatever the client sent.
+            let body = self.callers.body(client, body).await?;
+            if !body.bytes.is_empty() {
+                request.set_body(&body.bytes);
+            }
         }
         let mut reply = self.proxies.decide(&gateway, service, request).await?;
-        if form == Form::NginxRedirect && reply.status == 200 {
-            reply.headers.push(("x-accel-redirect", NGINX_LOCATION.to_owned()));
+        match form {
+            Form::NginxRedirect if reply.passes() => {
+                reply.headers.push(("x-accel-redirect", NGINX_LOCATION.to_owned()));
+            }
+            Form::NginxRedirect => {}
+            Form::Plain | Form::IngressNginx => reply = reply.for_subrequest(),
         }
         Ok(respond(reply))
     }

@@ -9,6 +9,7 @@ mod forward_auth;
 mod kubernetes;
 mod proxy;
 pub(crate) mod rules;
+mod s3_store;
 
 use std::sync::Arc;
 

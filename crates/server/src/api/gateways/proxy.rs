@@ -9,15 +9,22 @@ use std::sync::Arc;
 
 use aws_api::{ApiError, Fault, sigv4::ClientRequest};
 use gateways::proxy::{
-    ProxiedRequest, Refusal as ClientRefusal, Reply, Routed, S3, ServiceSettings, UNKNOWN_KEYS,
-    UserBy,
+    ProxiedRequest, Refusal as ClientRefusal, Reply, Routed, S3, S3Refusal, ServiceSettings,
+    UNKNOWN_KEYS, UserBy,
 };
-use identity::{directory::UserKey, sts::web_identity::bearer::ANONYMOUS};
-use model::Secret;
+use identity::{
+    directory::UserKey,
+    sts::web_identity::bearer::{ANONYMOUS, visitor},
+};
+use model::{AccountId, RoleName, Secret};
+use node::Node;
 use rpc::CHECKS_MAX;
 use thiserror::Error;
 
-use super::{check, rules::RouteRules};
+use super::{
+    check,
+    rules::{RouteRules, Rules},
+};
 use crate::{
     api::{
         edge::forwarded::ProxyHandler,
@@ -40,7 +47,25 @@ enum Failure {
     #[error(transparent)]
     Client(#[from] ClientRefusal),
     #[error(transparent)]
+    S3(#[from] S3Refusal),
+    #[error(transparent)]
     Gateway(#[from] Refusal),
+}
+
+/// A request, and the gateway that asks about it.
+struct Asked<'a> {
+    gateway: &'a Requester,
+    service: &'a str,
+    rules: &'a Rules,
+    request: ProxiedRequest,
+}
+
+/// A client that has every permission of its request.
+struct Allowed {
+    /// The reply that lets the request pass.
+    reply: Reply,
+    /// The account of the client's signature, or else the gateway's.
+    account: Option<AccountId>,
 }
 
 #[tonic::async_trait]
@@ -51,71 +76,106 @@ impl ProxyHandler for ProxyChecks {
         service: &str,
         request: ProxiedRequest,
     ) -> Result<Reply, Refusal> {
-        let reply = match self.authorize(gateway, service, request).await {
-            Ok(Some(principal)) => return Ok(Reply::allow(principal)),
+        let rules = &self.rules.current();
+        let asked = Asked { gateway, service, rules, request };
+        let reply = match self.reply(asked).await {
+            Ok(reply) => return Ok(reply),
             Err(Failure::Gateway(refusal)) => return Err(refusal),
-            Ok(None) => Reply::allow_anonymous(),
             Err(Failure::Client(refusal)) => Reply::refuse(service, &refusal),
+            Err(Failure::S3(refusal)) => rules.s3.refuse(&refusal),
         };
-        // These replies reveal the rules and the state, so they too need permission.
+        // A refusal reveals the rules and the state, so it too needs permission.
         self.checks.read(gateway, CHECK, |_| ()).await?;
         Ok(reply)
     }
 }
 
 impl ProxyChecks {
-    /// Returns the ARN of an authorized client, or `None` for a public request.
-    async fn authorize(
-        &self,
-        gateway: &Requester,
-        service: &str,
-        mut request: ProxiedRequest,
-    ) -> Result<Option<String>, Failure> {
+    async fn reply(&self, mut asked: Asked<'_>) -> Result<Reply, Failure> {
+        let request = &mut asked.request;
         let hops = request.headers.iter().filter(|(name, _)| name == FORWARDED_FOR);
         let client = self.trusted.client(request.source, hops.map(|(_, hop)| hop.as_bytes()));
         request.source = client.ok_or_else(|| {
             ClientRefusal::Header(FORWARDED_FOR.to_owned(), "has an entry that is no IP address")
         })?;
-        let rules = self.rules.current();
-        let Routed { permissions, unknown_keys, continues_upload, rule } =
-            rules.router.resolve(service, &request)?;
-        if permissions.is_empty() {
-            return Ok(None);
+        if asked.service == S3 {
+            return self.s3_reply(asked).await;
         }
-        let absent = rule.and_then(|at| rules.router.routes.get(at)?.absent_keys());
-        let has_visitors = |it: &gateways::Permission| {
-            let role = |account| self.rules.tokens.visitor_role(account, &it.action);
-            gateway.account().and_then(role).is_some()
+        let routed = asked.rules.router.resolve(asked.service, &asked.request)?;
+        Ok(self.authorize(asked, routed, UNKNOWN_KEYS).await?.reply)
+    }
+
+    /// `unknown_prefixes` are those of the condition keys that the rules cannot determine.
+    async fn authorize(
+        &self,
+        Asked { gateway, service, rules, request }: Asked<'_>,
+        Routed { permissions, unknown_keys, continues_upload, rule }: Routed,
+        unknown_prefixes: &'static [&'static str],
+    ) -> Result<Allowed, Failure> {
+        let Some(first) = permissions.first() else {
+            self.checks.read(gateway, CHECK, |_| ()).await?;
+            return Ok(Allowed { reply: Reply::allow_anonymous(), account: None });
         };
-        let is_visitor = request.is_anonymous() && permissions.iter().all(has_visitors);
+        let absent = rule.and_then(|at| rules.router.routes.get(at)?.absent_keys());
+        let owner = |resource: &str| rules.s3.owner(resource);
+        let host = owner(&first.resource).or(gateway.account());
+        let role = |action: &str| self.rules.tokens.visitor_role(host?, action);
+        let has_visitors = permissions.iter().all(|it| role(&it.action).is_some());
+        let visitors = role(&first.action).filter(|_| has_visitors && request.is_anonymous());
         let identified = match rules.services.iter().find(|it| it.name == service) {
             Some(settings) => signed_in(settings, &request).map(|user| (user, Vec::new())),
             None => self.authenticate(gateway, service, request).await,
         };
-        let (client, keys, sign_in) = match identified {
-            Ok((client, keys)) => (client, keys, None),
-            Err(Failure::Client(missing @ ClientRefusal::Unauthenticated { .. })) if is_visitor => {
-                (Subject::Named(ANONYMOUS.to_owned()), Vec::new(), Some(missing))
+        let (client, keys, sign_in) = match (identified, host.zip(visitors)) {
+            (Ok((client, keys)), _) => (client, keys, None),
+            (Err(Failure::Client(missing @ ClientRefusal::Unauthenticated { .. })), Some(role)) => {
+                (self.visitor(gateway, role).await?, Vec::new(), Some(missing))
             }
-            Err(failure) => return Err(failure),
+            (Err(failure), _) => return Err(failure),
         };
+        let account = match &client {
+            Subject::Verified(caller) => Some(caller.account),
+            Subject::Named(_) | Subject::Signed(_) | Subject::Bearer(_) | Subject::SignedIn(_) => {
+                gateway.account()
+            }
+        };
+        let default_owner = if rules.s3.owners().is_empty() { gateway.account() } else { account };
         let mut checks: Vec<_> =
             permissions.into_iter().map(|one| check(client.clone(), one)).collect();
         for check in &mut checks {
-            (check.unknown_keys, check.unreadable_keys) = (UNKNOWN_KEYS, unknown_keys.clone());
+            (check.unknown_keys, check.unreadable_keys) = (unknown_prefixes, unknown_keys.clone());
             (check.is_strict, check.absent_keys) = (absent.is_some(), absent.unwrap_or(&[]).into());
             check.context.extend(keys.iter().cloned());
-            s3::add_owner(check, gateway);
+            // `ListBuckets` names no bucket, and concerns the caller's own account.
+            let fallback = if service == S3 { default_owner } else { gateway.account() };
+            s3::add_owner(check, owner(&check.resource).or(fallback), gateway);
             if continues_upload {
                 s3::assume_upload_headers(&self.checks, gateway, check).await.map_err(too_large)?;
             }
         }
-        match (self.decide_all(gateway, &checks).await, sign_in) {
-            (Ok(_), Some(_)) => Ok(Some(ANONYMOUS.to_owned())),
+        let principal = match (self.decide_all(gateway, &checks).await, sign_in) {
+            (Ok(_), Some(_)) => ANONYMOUS.to_owned(),
             // A visitor may get access by signing in.
-            (Err(Failure::Client(_)), Some(missing)) => Err(missing.into()),
-            (decided, _) => decided.map(Some),
+            (Err(Failure::Client(_)), Some(missing)) => return Err(missing.into()),
+            (decided, _) => decided?,
+        };
+        Ok(Allowed { reply: Reply::allow(principal), account })
+    }
+
+    /// Returns the subject for the visitors of an account, whose role this is.
+    async fn visitor(
+        &self,
+        gateway: &Requester,
+        (account, role): (AccountId, RoleName),
+    ) -> Result<Subject, Refusal> {
+        let own = Subject::Named(ANONYMOUS.to_owned());
+        if gateway.account() == Some(account) {
+            return Ok(own);
         }
+        // A check by name knows only the visitors of the gateway's account.
+        let find = |node: &Node| visitor(node.identity(), account, &role, clock::wall());
+        let caller = self.checks.read(gateway, CHECK, find).await?.value;
+        Ok(caller.map_or(own, |caller| Subject::Verified(Box::new(caller))))
     }
 
     async fn decide_all(&self, gateway: &Requester, checks: &[Check]) -> Result<String, Failure> {

@@ -132,10 +132,10 @@ impl Services {
         }
         let checks = Checks::new(cluster, authenticator.clone(), checker, log);
         let checks = Arc::new(checks.with_tokens(tokens.clone()));
-        let rules = RouteRules::new(&config.gateways, tokens.clone());
-        tasks.spawn("provider keys", done(tokens.renew_keys(stop.clone())));
         let failing = metrics.signals.config_reload_failing.clone();
-        let reloading = rules.clone().watch(config.gateways.clone(), failing, stop.clone());
+        let (rules, reloading) =
+            RouteRules::start(&config.gateways, tokens.clone(), failing, stop.clone());
+        tasks.spawn("provider keys", done(tokens.renew_keys(stop.clone())));
         tasks.spawn("route rules", done(reloading));
         let proxies =
             Arc::new(ProxyChecks { rules, trusted: Proxies::of(config), checks: checks.clone() });
@@ -182,7 +182,9 @@ impl Services {
             status::signals::refresh_gauges(&cluster);
             cluster.core.metrics().render()
         });
-        status::Process { config: Arc::new(config.clone()), scrape }
+        let rules = self.proxies.rules.clone();
+        let lacks_bucket_owners = Box::new(move || rules.lacks_bucket_owners());
+        status::Process { config: Arc::new(config.clone()), scrape, lacks_bucket_owners }
     }
 
     pub(super) fn grpc(

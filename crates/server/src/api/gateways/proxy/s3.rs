@@ -1,21 +1,63 @@
-//! The parts of S3's behaviour that need the gateway's account, the clock or the policies.
+//! The parts of S3's behaviour that need the store, the clock or the policies.
+//!
+//! **Invariants.** The node signs a request, or asks the store, only after it has allowed it.
 
 use aws_api::{
     ApiError,
     sigv4::{AuthError, ClientRequest},
 };
-use gateways::proxy::UPLOAD_KEYS;
+use gateways::proxy::{Next, Reply, S3, S3Call, UPLOAD_KEYS};
+use model::AccountId;
+use node::Node;
 use policy::{Change, NearMiss};
 
+use super::{Allowed, Asked, Failure, ProxyChecks};
 use crate::{
-    authz::checks::{Check, Checks, Refusal, Requester},
+    authz::checks::{CHECK, Check, Checks, Refusal, Requester},
     runtime::clock,
 };
 
-/// An S3 ARN names no account, so the bucket belongs to the gateway's.
-pub(super) fn add_owner(check: &mut Check, gateway: &Requester) {
-    if let Some(account) = gateway.account().filter(|_| check.action.starts_with("s3:")) {
+impl ProxyChecks {
+    pub(super) async fn s3_reply(&self, asked: Asked<'_>) -> Result<Reply, Failure> {
+        let Asked { gateway, rules, .. } = asked;
+        if let Some(store) = &rules.store {
+            let is_listed = |node: &Node| match gateway {
+                Requester::Caller(user, _) => store.serves(user.arn(node.identity()).as_str()),
+                Requester::Own => false,
+            };
+            if !self.checks.read(gateway, CHECK, is_listed).await?.value {
+                let message = "the proxy's user is not in `gateways.s3_store.proxies`";
+                return Ok(Reply::error(S3, 403, "GatewayNotAuthorized", message));
+            }
+        }
+        let S3Call { routed, unknown_keys, next, .. } = rules.s3.resolve(&asked.request)?;
+        let Allowed { reply, account } = self.authorize(asked, routed, unknown_keys).await?;
+        Ok(match (next, &rules.store, account) {
+            (Next::Pass, ..) => reply,
+            (Next::Answer(answer), ..) => answer,
+            (Next::Send(request), Some(store), _) => request.order(reply, store.host(), &[]),
+            (Next::Sign(request), Some(store), _) => store.order(request, reply)?,
+            (Next::SignUnless(request, unless), Some(store), _) => {
+                match Box::pin(store.lacks(&unless.0)).await? {
+                    true => unless.1,
+                    false => store.order(request, reply)?,
+                }
+            }
+            (Next::Probe(asked), Some(store), _) => Box::pin(store.probe(*asked)).await?,
+            (Next::List(mut list), Some(store), Some(account)) => {
+                Box::pin(store.fill(&mut list)).await?;
+                list.answer(rules.s3.owners(), account)
+            }
+            _ => return Err(Refusal::Unavailable("the node has no S3 store".to_owned()).into()),
+        })
+    }
+}
+
+/// An S3 ARN names no account, so the check gets the bucket's owner.
+pub(super) fn add_owner(check: &mut Check, owner: Option<AccountId>, gateway: &Requester) {
+    if let Some(account) = owner.filter(|_| check.action.starts_with("s3:")) {
         check.context.push(("s3:ResourceAccount".to_owned(), vec![account.to_string()]));
+        check.resource_account = owner.filter(|_| owner != gateway.account());
     }
 }
 

@@ -1,0 +1,110 @@
+//! The ways in which stores differ from AWS, and could act on an object that Writ has not checked.
+//!
+//! **Invariants.** An unknown store has the habits of all known ones. `test_s3_objects.py` finds
+//! the habits of the real stores.
+
+use serde::{Deserialize, Serialize};
+
+use super::{Call, headers::COPY_SOURCE, operations::Row, target::FinalSlash};
+use crate::proxy::{Refusal, Refusal::Ambiguous, Reply, S3, uri};
+
+/// SeaweedFS keeps the versions of `KEY` in the folder `KEY.versions`.
+pub(super) const VERSIONS: &str = ".versions";
+/// SeaweedFS keeps the parts of a bucket's uploads in this folder.
+const UPLOADS: &str = ".uploads";
+/// MinIO keeps `KEY/` as `KEY__XLDIR__`.
+const FOLDER: &str = "__XLDIR__";
+pub(super) const INTERNAL: Refusal = Ambiguous("a name that the store keeps for its own files");
+/// SeaweedFS takes a longer body under `KEY/` for a file inside that folder.
+const FOLDER_BYTES_MAX: u64 = 1024;
+
+/// The product behind the gateway. It selects the keys and ids that have a second reading.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+#[non_exhaustive]
+pub enum StoreKind {
+    /// An unknown store, which may have the habits of all others.
+    #[default]
+    Other,
+    /// `MinIO`.
+    Minio,
+    /// Garage.
+    Garage,
+    /// `SeaweedFS`.
+    Seaweedfs,
+    /// A store that keeps keys verbatim and never ignores a version id, as AWS does.
+    Exact,
+}
+
+impl StoreKind {
+    /// Returns true if a key is the path of a file.
+    pub(super) fn keeps_files(self) -> bool {
+        matches!(self, Self::Other | Self::Seaweedfs)
+    }
+
+    /// Returns true if a request for a version may act on the current object.
+    pub(super) fn may_ignore_versions(self) -> bool {
+        matches!(self, Self::Other | Self::Garage | Self::Seaweedfs)
+    }
+
+    /// Returns the store's reading of `KEY/` in most calls.
+    pub(super) fn final_slash(self) -> FinalSlash {
+        if self.keeps_files() { FinalSlash::Dropped } else { FinalSlash::Kept }
+    }
+}
+
+/// Returns the store's reading of `KEY/` in the target of this call.
+pub(super) fn final_slash(kind: StoreKind, call: &Call<'_>) -> FinalSlash {
+    let is_read = call.row.is_download() && call.query.get("versionId").is_none();
+    let is_exact = kind == StoreKind::Seaweedfs && (is_read || creates_folder(call));
+    if is_exact { FinalSlash::Kept } else { kind.final_slash() }
+}
+
+/// Returns true if the store keeps files of its own under this segment of a key.
+pub(super) fn is_internal(kind: StoreKind, segment: &str) -> bool {
+    (kind.keeps_files() && (segment == UPLOADS || segment.ends_with(VERSIONS)))
+        || (matches!(kind, StoreKind::Other | StoreKind::Minio) && segment.ends_with(FOLDER))
+}
+
+/// Keeps a store of files inside the key or the prefix of a call.
+pub(super) fn confine(kind: StoreKind, call: &mut Call<'_>) -> Result<(), Refusal> {
+    if !kind.keeps_files() {
+        return Ok(());
+    }
+    if call.row.action == "PutObject" && call.target.key.ends_with('/') && !creates_folder(call) {
+        return Err(Ambiguous("a final slash, under which the store keeps no content"));
+    }
+    // SeaweedFS lists the folder of a marker, whatever the prefix is. Its tokens are markers too.
+    let token = (kind == StoreKind::Seaweedfs).then_some("continuation-token");
+    let prefix = call.query.get("prefix").unwrap_or_default().to_owned();
+    if prefix.split('/').rev().skip(1).any(|folder| is_internal(kind, folder)) {
+        return Err(INTERNAL);
+    }
+    for name in ["marker", "start-after", "key-marker"].into_iter().chain(token) {
+        match call.query.get(name).filter(|_| !call.target.bucket.is_empty()) {
+            None => {}
+            Some(marker) if marker.starts_with(&prefix) => uri::check_segments(marker)?,
+            // Every key with the prefix comes after this marker.
+            Some(marker) if *marker < *prefix => drop(call.query.extract(|own| own == name)),
+            Some(_) => return Err(Ambiguous("a marker after the end of its prefix")),
+        }
+    }
+    Ok(())
+}
+
+/// Returns the error that the store omits from its 404 when a bucket lacks a configuration.
+pub(super) fn missing_error(kind: StoreKind, row: &Row) -> Option<Reply> {
+    let code = match (kind, row.method, row.required) {
+        (StoreKind::Garage, "GET", ["cors"]) => "NoSuchCORSConfiguration",
+        (StoreKind::Garage, "GET", ["lifecycle"]) => "NoSuchLifecycleConfiguration",
+        _ => return None,
+    };
+    Some(Reply::error(S3, 404, code, "The configuration does not exist").into_answer())
+}
+
+fn creates_folder(Call { row, headers, .. }: &Call<'_>) -> bool {
+    let is_short = |length: &str| length.parse().is_ok_and(|bytes: u64| bytes <= FOLDER_BYTES_MAX);
+    (row.method, row.required.len()) == ("PUT", 0)
+        && !headers.has(COPY_SOURCE)
+        && headers.get("content-length").is_ok_and(|length| length.is_none_or(is_short))
+}

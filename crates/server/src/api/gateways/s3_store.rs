@@ -1,0 +1,134 @@
+//! Holds the key of the S3 store: signs for proxies, and sends the node's own few requests.
+//!
+//! **Invariants.** Only a listed proxy gets a signature. No error has the key, a signature or the
+//! text of the store's reply.
+
+use std::time::Duration;
+
+use aws_api::sigv4::{HttpRequest, Scope, SigningCredentials, sign_head};
+use bytes::Bytes;
+use cli_common::Credentials;
+use gateways::proxy::{BucketList, IfPresent, Reply, S3, StoreRequest};
+use http::StatusCode;
+use http_body_util::{BodyExt as _, Limited};
+use reqwest::Client;
+
+use crate::{
+    authz::checks::Refusal,
+    config::{S3StoreSettings, StoreFiles},
+    runtime::clock,
+};
+
+/// The example's nginx waits for 10 seconds.
+const REPLY_WITHIN: Duration = Duration::from_secs(8);
+const REPLY_BYTES_MAX: usize = 16 << 20;
+const PAGES_MAX: usize = 100;
+
+pub(super) struct S3Store {
+    origin: String,
+    region: String,
+    proxies: Vec<String>,
+    key: Credentials,
+    client: Client,
+}
+
+impl S3Store {
+    pub(super) fn new(settings: &S3StoreSettings, files: StoreFiles) -> Result<Self, String> {
+        let origin = settings.origin().unwrap_or_default();
+        let roots = match &files.ca_bundle {
+            Some(bundle) => https::roots(bundle).map_err(|error| error.to_string())?,
+            None if origin.starts_with("https") => https::system_roots(),
+            None => rustls::RootCertStore::empty(),
+        };
+        // The proxy connects to the store directly, and so does the node.
+        let client = https::client(roots).no_proxy().timeout(REPLY_WITHIN).user_agent("writ");
+        let client = client.build().map_err(|error| error.to_string())?;
+        let (region, proxies) = (settings.region.clone(), settings.proxies.clone());
+        Ok(Self { origin, region, proxies, key: files.key, client })
+    }
+
+    /// Returns true if the user with this ARN may get signatures.
+    pub(super) fn serves(&self, proxy: &str) -> bool {
+        self.proxies.iter().any(|listed| listed == proxy)
+    }
+
+    pub(super) fn host(&self) -> &str {
+        self.origin.split_once("://").map_or("", |(_, host)| host)
+    }
+
+    /// Signs a request, and adds the orders for the proxy to its reply.
+    pub(super) fn order(&self, request: StoreRequest, reply: Reply) -> Result<Reply, Refusal> {
+        let signature = self.sign(&request)?;
+        Ok(request.order(reply, self.host(), &signature))
+    }
+
+    /// Returns true if the store answers with a 404 that has no body.
+    pub(super) async fn lacks(&self, request: &StoreRequest) -> Result<bool, Refusal> {
+        Ok(self.send(request).await? == (StatusCode::NOT_FOUND, Bytes::new()))
+    }
+
+    /// Returns the headers that signing adds.
+    fn sign(&self, request: &StoreRequest) -> Result<Vec<(String, String)>, Refusal> {
+        let StoreRequest { method, path, query, headers, payload_hash, .. } = request;
+        let own = headers.iter().map(|(name, value)| (name.as_str(), value.as_str()));
+        let headers = own.chain([("host", self.host())]);
+        let headers = &Vec::from_iter(headers.map(|(name, value)| (name.into(), value.into())));
+        let key = SigningCredentials {
+            access_key_id: &self.key.access_key_id,
+            secret_access_key: &self.key.secret_access_key,
+            session_token: None,
+        };
+        let head = HttpRequest { method, path, query, headers, body: &[] };
+        let scope = Scope { region: &self.region, service: S3 };
+        let added = sign_head(&head, payload_hash, key, scope, clock::wall());
+        let added = added.map_err(|_| unusable("the request cannot be signed"))?.into_iter();
+        Ok(added.map(|(name, value)| (name, String::from_utf8_lossy(&value).into())).collect())
+    }
+
+    pub(super) async fn probe(&self, asked: IfPresent) -> Result<Reply, Refusal> {
+        match self.send(&asked.probe).await?.0 {
+            StatusCode::NOT_FOUND => Ok(asked.missing),
+            // An object under a client's own encryption key gives a 400.
+            StatusCode::OK | StatusCode::BAD_REQUEST => Ok(asked.present),
+            status => Err(refused(status)),
+        }
+    }
+
+    /// Adds all buckets of the store to `list`.
+    pub(super) async fn fill(&self, list: &mut BucketList) -> Result<(), Refusal> {
+        let mut request = list.first_request();
+        for _ in 0..PAGES_MAX {
+            let (status, page) = self.send(&request).await?;
+            if status != StatusCode::OK {
+                return Err(refused(status));
+            }
+            match list.add_page(&page).map_err(unusable)? {
+                Some(next) => request = next,
+                None => return Ok(()),
+            }
+        }
+        Err(unusable(format!("its list of buckets has over {PAGES_MAX} pages")))
+    }
+
+    async fn send(&self, request: &StoreRequest) -> Result<(StatusCode, Bytes), Refusal> {
+        let method = request.method.parse().map_err(unusable)?;
+        let mut sent = self.client.request(method, format!("{}{}", self.origin, request.uri()));
+        for (name, value) in self.sign(request)?.iter().chain(&request.headers) {
+            sent = sent.header(name, value);
+        }
+        let reply =
+            sent.send().await.map_err(|it| unusable(https::root_cause(&it.without_url())))?;
+        let (head, body) = http::Response::<reqwest::Body>::from(reply).into_parts();
+        let body = Limited::new(body, REPLY_BYTES_MAX).collect().await;
+        Ok((head.status, body.map_err(|it| unusable(https::root_cause(&*it)))?.to_bytes()))
+    }
+}
+
+fn refused(status: StatusCode) -> Refusal {
+    let remedy = if status.is_client_error() { ", so check its key and its region" } else { "" };
+    unusable(format!("it answered {status}{remedy}"))
+}
+
+fn unusable(cause: impl std::fmt::Display) -> Refusal {
+    Refusal::Unavailable(format!("the node cannot use the store in `gateways.s3_store`: {cause}"))
+}
