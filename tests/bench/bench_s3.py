@@ -42,7 +42,9 @@ UNCHECKED = """
 def add_unchecked_server(gateway: Gateway, port: int) -> None:
     file = gateway.directory / "nginx.conf"
     text = file.read_text()
-    shared = text[text.index("        ssl_certificate ") : text.index("        # These headers go")]
+    shared = text[
+        text.index("        ssl_certificate ") : text.index("        # These settings are")
+    ]
     file.write_text(text.rstrip().removesuffix("}") + UNCHECKED.format(port=port, shared=shared))
     os.kill(int((gateway.directory / "nginx.pid").read_text()), signal.SIGHUP)
     eventually(lambda: not is_free(port), START_SECONDS, "nginx reloads")

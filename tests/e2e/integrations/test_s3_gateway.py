@@ -3,8 +3,10 @@
 import base64
 import contextlib
 import hashlib
+import os
 import re
 import shutil
+import signal
 from pathlib import Path
 
 import botocore.session
@@ -99,7 +101,8 @@ def test_two_accounts_share_a_store_and_one_proxy(gateway):
         names = [[bucket["Name"] for bucket in page["Buckets"]] for page in pages]
         assert names == [["other-one"], ["other-two"]]
         assert [bucket["Name"] for bucket in ours.list_buckets()["Buckets"]] == ["data"]
-        assert gateway.send(None, "GET", "/other-one/k").body == b"theirs"
+        # The node finds the visitor and decides at two instants.
+        assert {gateway.send(None, "GET", "/other-one/k").body for _ in range(50)} == {b"theirs"}
         assert gateway.send(None, "GET", "/data/private").status == 403
 
 
@@ -161,6 +164,29 @@ def test_signed_chunks_are_refused_with_the_remedy(gateway):
     assert keys(gateway.direct, "chunks") == []
 
 
+def test_no_call_creates_or_empties_a_bucket_on_the_side(gateway):
+    s3, target = gateway.s3, {"Bucket": "side", "Key": "a/b"}
+    assert error_code(s3.put_object, **target) == "NoSuchBucket"
+    assert error_code(s3.create_multipart_upload, **target) == "NoSuchBucket"
+    s3.create_bucket(Bucket="side")
+    s3.put_object(**target, Body=b"x")
+    assert error_code(s3.delete_bucket, Bucket="side") == "BucketNotEmpty"
+    s3.delete_object(**target)
+    if gateway.store != "garage":
+        s3.put_bucket_versioning(Bucket="side", VersioningConfiguration={"Status": "Enabled"})
+        versions = [s3.put_object(**target)["VersionId"], s3.delete_object(**target)["VersionId"]]
+        assert error_code(s3.delete_bucket, Bucket="side") == "BucketNotEmpty"
+        for version in versions:
+            s3.delete_object(**target, VersionId=version)
+    s3.delete_bucket(Bucket="side")
+
+
+def test_a_key_may_be_an_escaped_url(gateway):
+    key = "u=https%3A%2F%2Fexample.com%2F%2e%2e/part"
+    gateway.s3.put_object(Bucket="data", Key=key, Body=b"x")
+    assert keys(gateway.direct, "u=") == [key]
+
+
 def test_a_lifecycle_needs_only_its_own_actions(gateway):
     actions = ["s3:PutLifecycleConfiguration", "s3:GetLifecycleConfiguration"]
     s3 = gateway.client(gateway.user("janitor", allow(actions, f"{S3}data")))
@@ -217,12 +243,21 @@ def test_the_headers_in_a_presigned_url_reach_the_store(gateway):
     stored = gateway.direct.head_object(Bucket="data", Key="meta")["Metadata"]
     assert {k.lower(): v for k, v in stored.items()} == {f"n{n}": f"a b: {n}" for n in range(10)}
     assert "over 10 times" in gateway.send(None, "PUT", presign(11), body=b"x").error("Message")
+    twice = presigned(gateway, "PUT", "/data/meta?x-amz-meta-a=1", {"x-amz-meta-a": "1"})
+    assert gateway.send(None, "PUT", twice, {"x-amz-meta-a": "1"}).status == 200
+    # The JavaScript SDK presigns the checksum of an empty body, unless it is given another one.
+    for checksum, status in (
+        ("AAAAAA", 200),
+        ("bIROkg", 200 if gateway.store == "seaweedfs" else 400),
+    ):
+        uri = presigned(gateway, "PUT", f"/data/meta?x-amz-checksum-crc32={checksum}%3D%3D")
+        assert gateway.send(None, "PUT", uri, body=b"other").status == status
     line_break = presigned(gateway, "PUT", "/data/meta?x-amz-meta-a=1%0D%0Ax-amz-acl%3A%20all")
     assert "control character" in gateway.send(None, "PUT", line_break).error("Message")
 
 
-def presigned(gateway, method, uri):
-    request = AWSRequest(method, gateway.url + uri)
+def presigned(gateway, method, uri, headers=None):
+    request = AWSRequest(method, gateway.url + uri, headers)
     S3SigV4QueryAuth(gateway.key, "s3", "us-east-1").add_auth(request)
     return request.url.removeprefix(gateway.url)
 
@@ -344,10 +379,17 @@ def smallest_request(operation):
     # Only this parameter tells ListDirectoryBuckets from ListBuckets.
     for member in {*shape.required_members, "MaxDirectoryBuckets"} & shape.members.keys():
         place = shape.members[member].serialization
-        query += [f"{place['name']}=1"] * (place.get("location") == "querystring")
+        query += [f"{place['name']}=1"] if place.get("location") == "querystring" else []
         headers |= {place["name"]: "operations/k"} if member == "CopySource" else {}
     if query:
         uri += ("&" if "?" in uri else "?") + "&".join(query)
+    if uri.endswith("?acl"):
+        return (
+            operation.http["method"],
+            uri,
+            {"X-Amz-Acl": "private"} if "Put" in operation.name else {},
+            b"",
+        )
     keys = b"<Delete><Object><Key>k</Key></Object></Delete>"
     return operation.http["method"], uri, headers, keys * (operation.http["method"][0] == "P")
 
@@ -397,31 +439,44 @@ def test_a_wrong_key_of_the_store_shows_in_no_reply_and_no_log(gateway):
         return gateway.send(gateway.key, "GET", "/data").status == 403
 
     with gateway.changed("store.key", secret, "wrong", is_refused):
-        # nginx repeats a 503 at the writer, which loads the key at its own time.
-        eventually(lambda: gateway.send(gateway.key, "GET", "/").status == 503, STOP_SECONDS)
+        report = gateway.writ("doctor")
+        assert "so check its key and its region" in report
         for method, uri in ("GET", "/data/first"), ("PUT", "/data/first"), ("GET", "/"):
             replies.append(gateway.send(gateway.key, method, uri))
             assert "store" in replies[-1].error("Message")
     seen = [str(reply.headers) + reply.body.decode() for reply in replies]
     seen += [(gateway.directory / name).read_text() for name in ("nginx.log", "writ.log", "env")]
-    for text in *seen, gateway.writ("status"):
+    for text in *seen, report:
         assert key_id not in text and secret not in text
 
 
-def test_the_command_leaves_no_process_and_starts_again(gateway):
-    def processes():
-        found = []
-        for link in Path("/proc").glob("[0-9]*/cwd"):
-            with contextlib.suppress(OSError):
-                found += [link] if link.readlink().is_relative_to(gateway.directory) else []
-        return found
+def test_sts_and_s3_go_on_while_the_replica_hangs(gateway):
+    [replica] = [pid for pid, words in processes(gateway).items() if b"node2" in words]
+    os.kill(replica, signal.SIGSTOP)
+    try:
+        assert gateway.client(gateway.key, "sts").get_caller_identity()["Account"] == ACCOUNT
+        gateway.s3.put_object(Bucket="data", Key="meanwhile", Body=b"x")
+    finally:
+        os.kill(replica, signal.SIGCONT)
 
+
+def processes(gateway):
+    """Returns the command line of each process that works in the example's directory."""
+    found = {}
+    for folder in Path("/proc").glob("[0-9]*"):
+        with contextlib.suppress(OSError):
+            if (folder / "cwd").readlink().is_relative_to(gateway.directory):
+                found[int(folder.name)] = (folder / "cmdline").read_bytes()
+    return found
+
+
+def test_the_command_leaves_no_process_and_starts_again(gateway):
     gateway.s3.put_object(Bucket="data", Key="kept", Body=b"kept")
-    assert len(processes()) > 4
+    assert len(processes(gateway)) > 4
     gateway.process.terminate()
-    assert (gateway.process.wait(STOP_SECONDS * 3), processes()) == (0, [])
+    assert (gateway.process.wait(STOP_SECONDS * 3), processes(gateway)) == (0, {})
     with open_gateway(gateway.store, gateway.directory.parent, gateway.port) as again:
         assert read(gateway.client(gateway.key), "kept") == b"kept"
         again.process.kill()
-        eventually(lambda: not processes(), STOP_SECONDS * 3, "the servers end")
+        eventually(lambda: not processes(gateway), STOP_SECONDS * 3, "the servers end")
     assert is_free(gateway.port)

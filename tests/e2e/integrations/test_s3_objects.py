@@ -33,7 +33,7 @@ DENIED = re.compile(r"is not authorized to perform (\S+) on (.*)", re.DOTALL)
 DISGUISES = [
     *(
         lambda name, it=it: it + name
-        for it in ["", "", "/", "./", "x/../", "../{plain}/", " ", "x\\..\\"]
+        for it in ["", "", "/", "./", "x/../", "../{plain}/", " ", "x\\..\\", "x%2F..%2F", "%2e/"]
     ),
     *(
         lambda name, it=it: name + it

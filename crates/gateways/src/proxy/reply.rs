@@ -164,6 +164,11 @@ impl Reply {
         }
     }
 
+    /// Tells the client that the S3 store has failed. A 503 would send the proxy to another node.
+    pub fn store_failure(cause: &str) -> Self {
+        Self::error(S3, 502, "StoreUnavailable", cause)
+    }
+
     pub(super) fn into_answer(mut self) -> Self {
         self.headers.push((ANSWER, "true".to_owned()));
         self

@@ -25,7 +25,7 @@ use model::AccountId;
 pub(super) use self::headers::REMOVED;
 pub use self::{
     answers::{BucketList, IfPresent, NoBucketList},
-    habits::StoreKind,
+    habits::{Guard, StoreKind},
     owners::BucketOwners,
     refusal::S3Refusal,
     store::StoreRequest,
@@ -97,9 +97,8 @@ pub enum Next {
     Send(StoreRequest),
     /// The proxy sends this request, with a signature by the store's key.
     Sign(StoreRequest),
-    /// As `Sign`, unless the store answers the node's own request with a 404 that has no error
-    /// code. The node then gives this answer.
-    SignUnless(StoreRequest, Box<(StoreRequest, Reply)>),
+    /// As `Sign`, unless the node's own request to the store shows that it must answer instead.
+    SignUnless(StoreRequest, Box<Guard>),
     /// The node answers.
     Answer(Reply),
     /// The node asks the store for the bucket or the object, and answers.
@@ -346,11 +345,10 @@ impl S3Rules {
             _ => {
                 headers.check_signable()?;
                 let rebuilt = StoreRequest::of_client(request, headers, (target, query), source)?;
-                let Some(absent) = habits::missing_error(self.kind(), row) else {
-                    return Ok(Next::Sign(rebuilt));
-                };
-                let own = StoreRequest::own("GET", rebuilt.path.clone(), rebuilt.query.clone());
-                return Ok(Next::SignUnless(rebuilt, Box::new((own, absent))));
+                return Ok(match habits::guard(self.kind(), call) {
+                    Some(guard) => Next::SignUnless(rebuilt, Box::new(guard)),
+                    None => Next::Sign(rebuilt),
+                });
             }
         };
         let version = query.get("versionId").map(|id| format!("versionId={}", uri::encode(id)));

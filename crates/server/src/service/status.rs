@@ -7,6 +7,7 @@ pub(crate) mod signals;
 
 use std::sync::Arc;
 
+use futures_util::future::BoxFuture;
 use node::{DigestState, NodeState, NodeStatus, RosterEntry};
 use wire::{
     transaction::encode_vector,
@@ -32,8 +33,9 @@ pub(crate) struct Process {
     pub(crate) config: Arc<Config>,
     /// Returns the text of `/metrics`.
     pub(crate) scrape: Box<dyn Fn() -> String + Send + Sync>,
-    /// Returns true if the node's S3 rules give each bucket to the account of the proxy that asks.
-    pub(crate) lacks_bucket_owners: Box<dyn Fn() -> bool + Send + Sync>,
+    /// Takes the number of accounts, and returns the warnings about the node's S3 gateway.
+    pub(crate) s3_faults:
+        Box<dyn Fn(usize) -> BoxFuture<'static, Vec<v1::NodeFault>> + Send + Sync>,
 }
 
 pub(crate) async fn cluster(call: Call) -> Result<v1::GetStatusReply, Error> {
@@ -88,17 +90,7 @@ pub(crate) async fn node_and_process(
         });
     }
     let accounts = call.guard.cluster.core.peek(|node| node.control().accounts().len())?;
-    if accounts > 1 && (process.lacks_bucket_owners)() {
-        reply.faults.push(v1::NodeFault {
-            check: "settings".to_owned(),
-            text: "several accounts share the S3 gateway, and its buckets have no owners"
-                .to_owned(),
-            remedy: "set `gateways.s3_buckets`: without it, each account with a proxy of its own \
-                reaches every bucket"
-                .to_owned(),
-            is_warning: true,
-        });
-    }
+    reply.faults.extend((process.s3_faults)(accounts).await);
     Ok(reply)
 }
 

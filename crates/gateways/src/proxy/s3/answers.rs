@@ -83,7 +83,7 @@ impl BucketList {
     }
 
     /// Returns the request for the store's first page.
-    pub fn first_request(&self) -> StoreRequest {
+    pub fn first_request() -> StoreRequest {
         StoreRequest::own("GET", "/".to_owned(), String::new())
     }
 

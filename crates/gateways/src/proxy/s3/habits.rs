@@ -5,7 +5,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{Call, headers::COPY_SOURCE, operations::Row, target::FinalSlash};
+use super::{Call, StoreRequest, answers::no_bucket, headers::COPY_SOURCE, target::FinalSlash};
 use crate::proxy::{Refusal, Refusal::Ambiguous, Reply, S3, uri};
 
 /// SeaweedFS keeps the versions of `KEY` in the folder `KEY.versions`.
@@ -92,14 +92,61 @@ pub(super) fn confine(kind: StoreKind, call: &mut Call<'_>) -> Result<(), Refusa
     Ok(())
 }
 
-/// Returns the error that the store omits from its 404 when a bucket lacks a configuration.
-pub(super) fn missing_error(kind: StoreKind, row: &Row) -> Option<Reply> {
-    let code = match (kind, row.method, row.required) {
-        (StoreKind::Garage, "GET", ["cors"]) => "NoSuchCORSConfiguration",
-        (StoreKind::Garage, "GET", ["lifecycle"]) => "NoSuchLifecycleConfiguration",
-        _ => return None,
+/// A request of the node's own, whose result can stop a client's call.
+#[derive(Clone, PartialEq, Eq)]
+pub struct Guard {
+    probe: StoreRequest,
+    stops_at: Symptom,
+    answer: Reply,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Symptom {
+    NotFound,
+    NotFoundWithoutCode,
+    ListsKey,
+}
+
+impl Guard {
+    /// Returns the request to send.
+    pub fn probe(&self) -> &StoreRequest {
+        &self.probe
+    }
+
+    /// Returns the answer for the client, if the store's reply to the probe stops the call.
+    pub fn answer(self, status: u16, body: &[u8]) -> Option<Reply> {
+        let stops = match self.stops_at {
+            Symptom::NotFound => status == 404,
+            Symptom::NotFoundWithoutCode => status == 404 && body.is_empty(),
+            Symptom::ListsKey => status == 200 && String::from_utf8_lossy(body).contains("<Key>"),
+        };
+        stops.then_some(self.answer)
+    }
+}
+
+pub(super) fn guard(kind: StoreKind, Call { row, target, .. }: &Call<'_>) -> Option<Guard> {
+    let guard = |method, query: &str, stops_at, answer| {
+        let probe = StoreRequest::own(method, format!("/{}", target.bucket), query.to_owned());
+        Some(Guard { probe, stops_at, answer })
     };
-    Some(Reply::error(S3, 404, code, "The configuration does not exist").into_answer())
+    let error = |status, code, message| Reply::error(S3, status, code, message).into_answer();
+    let unset = |query, code| {
+        let answer = error(404, code, "The configuration does not exist");
+        guard("GET", query, Symptom::NotFoundWithoutCode, answer)
+    };
+    match row.action {
+        "GetBucketCORS" if kind == StoreKind::Garage => unset("cors=", "NoSuchCORSConfiguration"),
+        "GetLifecycleConfiguration" if kind == StoreKind::Garage => {
+            unset("lifecycle=", "NoSuchLifecycleConfiguration")
+        }
+        // SeaweedFS creates the bucket of an upload, and deletes the objects of a bucket.
+        "PutObject" if kind.keeps_files() => guard("HEAD", "", Symptom::NotFound, no_bucket()),
+        "DeleteBucket" if kind.keeps_files() => {
+            let answer = error(409, "BucketNotEmpty", "The bucket is not empty");
+            guard("GET", "max-keys=1&versions=", Symptom::ListsKey, answer)
+        }
+        _ => None,
+    }
 }
 
 fn creates_folder(Call { row, headers, .. }: &Call<'_>) -> bool {

@@ -13,6 +13,7 @@ use crate::{
 };
 
 pub(super) const COPY_SOURCE: &str = "x-amz-copy-source";
+const CRC32: &str = "x-amz-checksum-crc32";
 pub(super) const OWNER: &str = "x-amz-expected-bucket-owner";
 pub(super) const SOURCE_OWNER: &str = "x-amz-source-expected-bucket-owner";
 /// The headers that only concern Writ. The proxy removes them from a request that the node signs.
@@ -111,20 +112,24 @@ impl<'a> Headers<'a> {
         let is_presigned = query.get("X-Amz-Signature").is_some();
         // A name with an escape stays in the query, where no rule lists it. So does a copy source:
         // a store that ignores it would take the body, which a policy for copies does not allow.
+        // SDKs presign the checksum of an empty body for any upload.
+        let has_checksum = query.get(CRC32).is_some_and(|value| value != "AAAAAA==");
+        let is_neutral = |name: &str| NEUTRAL.iter().any(|it| it.eq_ignore_ascii_case(name));
         let is_header = |name: &str| {
             is_presigned
                 && name.to_ascii_lowercase().starts_with("x-amz-")
                 && !name.to_ascii_lowercase().starts_with("x-amz-copy")
-                && !NEUTRAL.iter().any(|neutral| neutral.eq_ignore_ascii_case(name))
+                && (!is_neutral(name) || (name == CRC32 && has_checksum))
                 && name.chars().all(|c| c.is_ascii_alphanumeric() || "-_.".contains(c))
         };
         let mut headers = Self { request, from_query: Vec::new() };
         for (name, value) in query.extract(is_header) {
             let name = name.to_ascii_lowercase();
-            if headers.all().any(|(other, _)| *other == name) {
-                return Err(Refusal::Header(name, "is repeated"));
+            match headers.get(&name)? {
+                None => headers.from_query.push((name, value)),
+                Some(same) if same == value => {}
+                Some(_) => return Err(Refusal::Header(name, "is repeated")),
             }
-            headers.from_query.push((name, value));
         }
         headers.all().try_for_each(|(name, _)| check_name(name))?;
         Ok(headers)

@@ -117,7 +117,7 @@ impl Target {
         if store.is_some() && key.split('/').any(|segment| is_internal(kind, segment)) {
             return Err(INTERNAL);
         }
-        let aliases = if kind.keeps_files() { aliases(key)? } else { Vec::new() };
+        let aliases = if kind == StoreKind::Other { aliases(key)? } else { Vec::new() };
         Ok(Self { bucket: bucket.to_owned(), key: key.to_owned(), aliases })
     }
 

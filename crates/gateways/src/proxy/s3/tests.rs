@@ -39,7 +39,7 @@ fn each_store_has_its_own_second_readings() {
         ("DELETE /b/k/", [1, 1, 2, 2]),
         ("PUT /b/a//b", [1, 0, 0, 0]),
         ("PUT /b/a%5Cb", [1, 1, 0, 0]),
-        ("PUT /b/a%252Fb", [1, 1, 2, 2]),
+        ("PUT /b/a%252Fb", [1, 1, 1, 2]),
         ("GET /b/k?versionId=1", [2, 1, 2, 2]),
         ("GET /b/k__XLDIR__", [1, 0, 1, 0]),
         ("GET /b/k.versions/v", [1, 1, 0, 0]),

@@ -24,6 +24,7 @@ use thiserror::Error;
 use super::{
     check,
     rules::{RouteRules, Rules},
+    s3_store::StoreError,
 };
 use crate::{
     api::{
@@ -33,6 +34,9 @@ use crate::{
     authz::checks::{CHECK, Check, Checks, Decided, Refusal, Requester, Subject},
     runtime::clock,
 };
+
+/// The time that the checks of one visitor's request may take.
+const VISIT_MS: u64 = 60_000;
 
 /// Routes, authenticates and authorizes proxied requests.
 pub(crate) struct ProxyChecks {
@@ -48,6 +52,8 @@ enum Failure {
     Client(#[from] ClientRefusal),
     #[error(transparent)]
     S3(#[from] S3Refusal),
+    #[error(transparent)]
+    Store(#[from] StoreError),
     #[error(transparent)]
     Gateway(#[from] Refusal),
 }
@@ -82,6 +88,7 @@ impl ProxyHandler for ProxyChecks {
             Ok(reply) => return Ok(reply),
             Err(Failure::Gateway(refusal)) => return Err(refusal),
             Err(Failure::Client(refusal)) => Reply::refuse(service, &refusal),
+            Err(Failure::Store(error)) => Reply::store_failure(&error.to_string()),
             Err(Failure::S3(refusal)) => rules.s3.refuse(&refusal),
         };
         // A refusal reveals the rules and the state, so it too needs permission.
@@ -174,8 +181,12 @@ impl ProxyChecks {
         }
         // A check by name knows only the visitors of the gateway's account.
         let find = |node: &Node| visitor(node.identity(), account, &role, clock::wall());
-        let caller = self.checks.read(gateway, CHECK, find).await?.value;
-        Ok(caller.map_or(own, |caller| Subject::Verified(Box::new(caller))))
+        let Some(mut caller) = self.checks.read(gateway, CHECK, find).await?.value else {
+            return Ok(own);
+        };
+        // The decision comes later than this instant, and validates the role again.
+        caller.session.iter_mut().for_each(|it| it.expires = it.expires.plus_ms(VISIT_MS));
+        Ok(Subject::Verified(Box::new(caller)))
     }
 
     async fn decide_all(&self, gateway: &Requester, checks: &[Check]) -> Result<String, Failure> {

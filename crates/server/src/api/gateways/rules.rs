@@ -10,6 +10,7 @@ use std::{
 
 use gateways::proxy::{Router, S3Rules, ServiceSettings};
 use model::Secret;
+use wire::v1::NodeFault;
 
 use super::s3_store::S3Store;
 use crate::{
@@ -54,10 +55,24 @@ impl RouteRules {
         (rules.clone(), rules.watch(settings.clone(), first, failing, stop))
     }
 
-    /// Returns true if the S3 rules give each bucket to the account of the proxy that asks.
-    pub(crate) fn lacks_bucket_owners(&self) -> bool {
+    /// Returns the warnings about the S3 gateway for `writ doctor`. `accounts` is their number.
+    pub(crate) async fn s3_faults(self: Arc<Self>, accounts: usize) -> Vec<NodeFault> {
+        let warn = |text: String, remedy: &str| {
+            let (check, remedy) = ("settings".to_owned(), remedy.to_owned());
+            vec![NodeFault { check, text, remedy, is_warning: true }]
+        };
         let rules = self.current();
-        !rules.router.s3_hosts.is_empty() && rules.s3.owners().is_empty()
+        if let Some(store) = &rules.store {
+            let remedy = "check the store, and `url`, `region` and `credentials_file`";
+            return store.test().await.err().map_or(Vec::new(), |it| warn(it.to_string(), remedy));
+        }
+        if accounts < 2 || rules.router.s3_hosts.is_empty() || !rules.s3.owners().is_empty() {
+            return Vec::new();
+        }
+        warn(
+            "several accounts share the S3 gateway, and its buckets have no owners".to_owned(),
+            "set `gateways.s3_buckets`, or each account with a proxy reaches every bucket",
+        )
     }
 
     pub(super) fn current(&self) -> Arc<Rules> {

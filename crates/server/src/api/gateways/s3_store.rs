@@ -8,21 +8,25 @@ use std::time::Duration;
 use aws_api::sigv4::{HttpRequest, Scope, SigningCredentials, sign_head};
 use bytes::Bytes;
 use cli_common::Credentials;
-use gateways::proxy::{BucketList, IfPresent, Reply, S3, StoreRequest};
+use gateways::proxy::{BucketList, Guard, IfPresent, Reply, S3, StoreRequest};
 use http::StatusCode;
 use http_body_util::{BodyExt as _, Limited};
 use reqwest::Client;
 
 use crate::{
-    authz::checks::Refusal,
     config::{S3StoreSettings, StoreFiles},
     runtime::clock,
 };
 
 /// The example's nginx waits for 10 seconds.
 const REPLY_WITHIN: Duration = Duration::from_secs(8);
+const TEST_WITHIN: Duration = Duration::from_secs(2);
 const REPLY_BYTES_MAX: usize = 16 << 20;
 const PAGES_MAX: usize = 100;
+
+#[derive(Debug, thiserror::Error)]
+#[error("the node cannot use the store in `gateways.s3_store`: {0}")]
+pub(super) struct StoreError(String);
 
 pub(super) struct S3Store {
     origin: String,
@@ -57,18 +61,33 @@ impl S3Store {
     }
 
     /// Signs a request, and adds the orders for the proxy to its reply.
-    pub(super) fn order(&self, request: StoreRequest, reply: Reply) -> Result<Reply, Refusal> {
+    pub(super) fn order(&self, request: StoreRequest, reply: Reply) -> Result<Reply, StoreError> {
         let signature = self.sign(&request)?;
         Ok(request.order(reply, self.host(), &signature))
     }
 
-    /// Returns true if the store answers with a 404 that has no body.
-    pub(super) async fn lacks(&self, request: &StoreRequest) -> Result<bool, Refusal> {
-        Ok(self.send(request).await? == (StatusCode::NOT_FOUND, Bytes::new()))
+    /// Returns the answer for the client, if the guard stops its call.
+    pub(super) async fn consult(&self, guard: Guard) -> Result<Option<Reply>, StoreError> {
+        match self.send(guard.probe()).await? {
+            (status, _) if status.is_server_error() && status != StatusCode::NOT_IMPLEMENTED => {
+                Err(refused(status))
+            }
+            (status, body) => Ok(guard.answer(status.as_u16(), &body)),
+        }
+    }
+
+    /// Tests the connection and the key.
+    pub(super) async fn test(&self) -> Result<(), StoreError> {
+        let request = BucketList::first_request();
+        let reply = tokio::time::timeout(TEST_WITHIN, self.send(&request)).await;
+        match reply.map_err(|_| unusable("it does not answer"))??.0 {
+            StatusCode::OK => Ok(()),
+            status => Err(refused(status)),
+        }
     }
 
     /// Returns the headers that signing adds.
-    fn sign(&self, request: &StoreRequest) -> Result<Vec<(String, String)>, Refusal> {
+    fn sign(&self, request: &StoreRequest) -> Result<Vec<(String, String)>, StoreError> {
         let StoreRequest { method, path, query, headers, payload_hash, .. } = request;
         let own = headers.iter().map(|(name, value)| (name.as_str(), value.as_str()));
         let headers = own.chain([("host", self.host())]);
@@ -85,7 +104,7 @@ impl S3Store {
         Ok(added.map(|(name, value)| (name, String::from_utf8_lossy(&value).into())).collect())
     }
 
-    pub(super) async fn probe(&self, asked: IfPresent) -> Result<Reply, Refusal> {
+    pub(super) async fn probe(&self, asked: IfPresent) -> Result<Reply, StoreError> {
         match self.send(&asked.probe).await?.0 {
             StatusCode::NOT_FOUND => Ok(asked.missing),
             // An object under a client's own encryption key gives a 400.
@@ -95,8 +114,8 @@ impl S3Store {
     }
 
     /// Adds all buckets of the store to `list`.
-    pub(super) async fn fill(&self, list: &mut BucketList) -> Result<(), Refusal> {
-        let mut request = list.first_request();
+    pub(super) async fn fill(&self, list: &mut BucketList) -> Result<(), StoreError> {
+        let mut request = BucketList::first_request();
         for _ in 0..PAGES_MAX {
             let (status, page) = self.send(&request).await?;
             if status != StatusCode::OK {
@@ -110,7 +129,7 @@ impl S3Store {
         Err(unusable(format!("its list of buckets has over {PAGES_MAX} pages")))
     }
 
-    async fn send(&self, request: &StoreRequest) -> Result<(StatusCode, Bytes), Refusal> {
+    async fn send(&self, request: &StoreRequest) -> Result<(StatusCode, Bytes), StoreError> {
         let method = request.method.parse().map_err(unusable)?;
         let mut sent = self.client.request(method, format!("{}{}", self.origin, request.uri()));
         for (name, value) in self.sign(request)?.iter().chain(&request.headers) {
@@ -124,11 +143,11 @@ impl S3Store {
     }
 }
 
-fn refused(status: StatusCode) -> Refusal {
+fn refused(status: StatusCode) -> StoreError {
     let remedy = if status.is_client_error() { ", so check its key and its region" } else { "" };
     unusable(format!("it answered {status}{remedy}"))
 }
 
-fn unusable(cause: impl std::fmt::Display) -> Refusal {
-    Refusal::Unavailable(format!("the node cannot use the store in `gateways.s3_store`: {cause}"))
+fn unusable(cause: impl std::fmt::Display) -> StoreError {
+    StoreError(cause.to_string())
 }

@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use futures_util::FutureExt as _;
+
 use store::StoreHandle;
 
 use super::{Host, ServerError, background::done};
@@ -183,8 +185,8 @@ impl Services {
             cluster.core.metrics().render()
         });
         let rules = self.proxies.rules.clone();
-        let lacks_bucket_owners = Box::new(move || rules.lacks_bucket_owners());
-        status::Process { config: Arc::new(config.clone()), scrape, lacks_bucket_owners }
+        let s3_faults = Box::new(move |accounts| rules.clone().s3_faults(accounts).boxed());
+        status::Process { config: Arc::new(config.clone()), scrape, s3_faults }
     }
 
     pub(super) fn grpc(

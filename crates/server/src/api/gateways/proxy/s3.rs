@@ -37,10 +37,10 @@ impl ProxyChecks {
             (Next::Answer(answer), ..) => answer,
             (Next::Send(request), Some(store), _) => request.order(reply, store.host(), &[]),
             (Next::Sign(request), Some(store), _) => store.order(request, reply)?,
-            (Next::SignUnless(request, unless), Some(store), _) => {
-                match Box::pin(store.lacks(&unless.0)).await? {
-                    true => unless.1,
-                    false => store.order(request, reply)?,
+            (Next::SignUnless(request, guard), Some(store), _) => {
+                match Box::pin(store.consult(*guard)).await? {
+                    Some(answer) => answer,
+                    None => store.order(request, reply)?,
                 }
             }
             (Next::Probe(asked), Some(store), _) => Box::pin(store.probe(*asked)).await?,
