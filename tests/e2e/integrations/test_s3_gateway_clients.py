@@ -181,7 +181,8 @@ def test_opentofu_creates_and_destroys_a_bucket_with_versioning_and_a_lifecycle(
     status = gateway.direct.get_bucket_versioning(Bucket="tofu").get("Status")
     assert status == ("Enabled" if has_versions else None)
     tofu.run("plan", "-detailed-exitcode", ends=NO_CHANGES)
-    for body in b"old", b"new":
+    # `force_destroy` lists versions, which Garage cannot.
+    for body in [b"old", b"new"] if has_versions else []:
         gateway.s3.put_object(Bucket="tofu", Key="report", Body=body)
     tofu.run("destroy", "-auto-approve")
     assert "tofu" not in [bucket["Name"] for bucket in gateway.direct.list_buckets()["Buckets"]]

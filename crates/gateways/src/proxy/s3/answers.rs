@@ -1,7 +1,7 @@
 //! The calls that the node answers itself, because the store knows only the store's key.
 //!
-//! **Invariants.** An answer has no text of the store's but the names and dates of the caller's own
-//! buckets. A reply that is no listing is an error, never an empty list.
+//! **Invariants.** These answers have no text of the store's but the names and dates of the
+//! caller's own buckets. A reply that is no listing is an error, never an empty list.
 
 use std::fmt::Write as _;
 

@@ -34,6 +34,14 @@ pub(super) fn parse(body: &[u8]) -> Result<Vec<Object>, Refusal> {
     if objects.is_empty() || !xml.is_finished() { Err(MALFORMED) } else { Ok(objects) }
 }
 
+/// Rewrites a body that has line breaks between its elements. Returns `None` for any other.
+pub(super) fn without_line_breaks(body: &[u8]) -> Option<Vec<u8>> {
+    let text = str::from_utf8(body).ok()?;
+    let root = text.get(text.find("<Delete")?..)?.trim_end();
+    let joined = root.lines().map(str::trim).collect::<String>().into_bytes();
+    (root.contains('\n') && parse(&joined) == parse(body)).then_some(joined)
+}
+
 fn object(xml: &mut Xml<'_>) -> Result<Object, Refusal> {
     let (mut key, mut version) = (None, None);
     while let Some(name) = xml.next_child().map_err(refusal)? {
@@ -100,6 +108,14 @@ mod tests {
         ] {
             assert!(keys(&format!("<Object>{object}</Object>")).is_err(), "{object}");
         }
+    }
+
+    #[test]
+    fn a_body_loses_only_the_white_space_around_its_line_breaks() {
+        let compact = "<Delete><Object><Key> a </Key></Object></Delete>";
+        let spread = format!("<?xml version='1.0'?>\n{}\n", compact.replace("><", ">\r\n  <"));
+        assert_eq!(without_line_breaks(spread.as_bytes()), Some(compact.into()));
+        assert_eq!(without_line_breaks(compact.as_bytes()), None);
     }
 
     #[test]

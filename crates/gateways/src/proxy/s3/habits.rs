@@ -5,7 +5,13 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{Call, StoreRequest, answers::no_bucket, headers::COPY_SOURCE, target::FinalSlash};
+use super::{
+    Call, StoreRequest,
+    answers::{done, no_bucket},
+    delete,
+    headers::COPY_SOURCE,
+    target::FinalSlash,
+};
 use crate::proxy::{Refusal, Refusal::Ambiguous, Reply, S3, uri};
 
 /// SeaweedFS keeps the versions of `KEY` in the folder `KEY.versions`.
@@ -105,6 +111,8 @@ enum Symptom {
     NotFound,
     NotFoundWithoutCode,
     ListsKey,
+    /// The probe is the client's call in another spelling, so its success is the answer.
+    Done,
 }
 
 impl Guard {
@@ -119,12 +127,19 @@ impl Guard {
             Symptom::NotFound => status == 404,
             Symptom::NotFoundWithoutCode => status == 404 && body.is_empty(),
             Symptom::ListsKey => status == 200 && String::from_utf8_lossy(body).contains("<Key>"),
+            Symptom::Done => {
+                let body = String::from_utf8_lossy(body).into_owned();
+                return (status == 200).then_some(Reply { body, ..self.answer });
+            }
         };
         stops.then_some(self.answer)
     }
 }
 
-pub(super) fn guard(kind: StoreKind, Call { row, target, .. }: &Call<'_>) -> Option<Guard> {
+pub(super) fn guard(
+    kind: StoreKind,
+    Call { request, row, target, .. }: &Call<'_>,
+) -> Option<Guard> {
     let guard = |method, query: &str, stops_at, answer| {
         let probe = StoreRequest::own(method, format!("/{}", target.bucket), query.to_owned());
         Some(Guard { probe, stops_at, answer })
@@ -138,6 +153,12 @@ pub(super) fn guard(kind: StoreKind, Call { row, target, .. }: &Call<'_>) -> Opt
         "GetBucketCORS" if kind == StoreKind::Garage => unset("cors=", "NoSuchCORSConfiguration"),
         "GetLifecycleConfiguration" if kind == StoreKind::Garage => {
             unset("lifecycle=", "NoSuchLifecycleConfiguration")
+        }
+        // Garage refuses white space between elements, which AWS's SDK for C++ sends.
+        "DeleteObject" if kind == StoreKind::Garage && row.required == ["delete"] => {
+            let body = delete::without_line_breaks(request.body.as_deref()?)?;
+            let guard = guard("POST", "delete=", Symptom::Done, done())?;
+            Some(Guard { probe: guard.probe.with_body(body), ..guard })
         }
         // SeaweedFS creates the bucket of an upload, and deletes the objects of a bucket.
         "PutObject" if kind.keeps_files() => guard("HEAD", "", Symptom::NotFound, no_bucket()),

@@ -3,6 +3,8 @@
 //! **Invariants.** Its path and query are built from the decoded values that the rules checked. It
 //! has no credential of the client, and every `x-amz-` header in it is signed.
 
+use sha2::{Digest as _, Sha256};
+
 use super::{
     S3Refusal,
     headers::{COPY_SOURCE, Headers, REMOVED},
@@ -36,6 +38,8 @@ pub struct StoreRequest {
     pub headers: Vec<(String, String)>,
     /// The hash that the body must have, or the word for a body without one.
     pub payload_hash: String,
+    /// The body of a request of the node's own.
+    pub body: Vec<u8>,
     /// The headers that a presigned URL had in its query, as `NAME: VALUE`.
     added: Vec<String>,
 }
@@ -43,9 +47,16 @@ pub struct StoreRequest {
 impl StoreRequest {
     /// Returns a request of the node's own.
     pub(super) fn own(method: &str, path: String, query: String) -> Self {
-        let (method, payload_hash) = (method.to_owned(), EMPTY_SHA256.to_owned());
+        let (headers, payload_hash, body, added) = Default::default();
+        let method = method.to_owned();
+        Self { method, path, query, headers, payload_hash, body, added }.with_body(Vec::new())
+    }
+
+    /// Replaces the body of a request of the node's own.
+    pub(super) fn with_body(self, body: Vec<u8>) -> Self {
+        let payload_hash = format!("{:x}", Sha256::digest(&body));
         let headers = vec![(CONTENT_SHA256.to_owned(), payload_hash.clone())];
-        Self { method, path, query, headers, payload_hash, added: Vec::new() }
+        Self { headers, payload_hash, body, ..self }
     }
 
     /// `source` is the escaped source of a copy.
@@ -76,7 +87,7 @@ impl StoreRequest {
             return Err(Refusal::Header("x-amz-*".to_owned(), problem).into());
         }
         let (method, path, query) = (request.method.clone(), target.path(), escaped(query));
-        Ok(Self { method, path, query, headers: signed, payload_hash, added })
+        Ok(Self { method, path, query, headers: signed, payload_hash, body: Vec::new(), added })
     }
 
     /// Returns the path and the query.

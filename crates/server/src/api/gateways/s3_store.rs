@@ -135,6 +135,9 @@ impl S3Store {
         for (name, value) in self.sign(request)?.iter().chain(&request.headers) {
             sent = sent.header(name, value);
         }
+        if !request.body.is_empty() {
+            sent = sent.body(request.body.clone());
+        }
         let reply =
             sent.send().await.map_err(|it| unusable(https::root_cause(&it.without_url())))?;
         let (head, body) = http::Response::<reqwest::Body>::from(reply).into_parts();
