@@ -210,18 +210,15 @@ pub(super) const S3: Table = Table {
     groups: &[
         Group {
             resources: "accesspoint object",
-            keys: "s3:versionid",
-            actions: "GetObject DeleteObject AbortMultipartUpload DeleteObjectTagging
-                DeleteObjectVersion DeleteObjectVersionTagging GetObjectAcl GetObjectAttributes
-                GetObjectLegalHold GetObjectRetention GetObjectTagging GetObjectVersion
-                GetObjectVersionAcl GetObjectVersionAttributes GetObjectVersionTagging
-                ListMultipartUploadParts PutObjectVersionAcl",
-        },
-        Group {
-            resources: "accesspoint object",
             keys: "s3:versionid s3:RequestObjectTag/${TagKey} s3:RequestObjectTagKeys",
-            actions: "PutObject BypassGovernanceRetention PutObjectAcl PutObjectLegalHold
-                PutObjectRetention PutObjectTagging PutObjectVersionTagging",
+            // An analysis takes the first action that fits as its example.
+            actions: "GetObject PutObject DeleteObject AbortMultipartUpload
+                BypassGovernanceRetention DeleteObjectTagging DeleteObjectVersion GetObjectAcl
+                GetObjectAttributes GetObjectTagging GetObjectVersion GetObjectVersionAttributes
+                ListMultipartUploadParts PutObjectAcl PutObjectLegalHold PutObjectRetention
+                PutObjectTagging DeleteObjectVersionTagging GetObjectLegalHold GetObjectRetention
+                GetObjectVersionAcl GetObjectVersionTagging PutObjectVersionAcl
+                PutObjectVersionTagging",
         },
         Group {
             resources: "accesspoint bucket",
