@@ -9,7 +9,7 @@ use thiserror::Error;
 
 use super::{PRINCIPAL_HEADER, S3};
 
-/// Marks a reply that is for the client, whatever its status.
+/// Marks a reply that is for the client, even with status 200.
 const ANSWER: &str = "x-writ-answer";
 /// The path and the query that the proxy must send to the store.
 pub(super) const STORE_URI: &str = "x-writ-uri";

@@ -80,7 +80,7 @@ pub(super) fn confine(kind: StoreKind, call: &mut Call<'_>) -> Result<(), Refusa
     if call.row.action == "PutObject" && call.target.key.ends_with('/') && !creates_folder(call) {
         return Err(Ambiguous("a final slash, under which the store keeps no content"));
     }
-    // SeaweedFS lists the folder of a marker, whatever the prefix is. Its tokens are markers too.
+    // SeaweedFS lists the folder of a marker, even outside the prefix. Its tokens are markers too.
     let token = (kind == StoreKind::Seaweedfs).then_some("continuation-token");
     let prefix = call.query.get("prefix").unwrap_or_default().to_owned();
     if prefix.split('/').rev().skip(1).any(|folder| is_internal(kind, folder)) {

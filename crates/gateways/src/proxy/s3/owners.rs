@@ -1,6 +1,6 @@
 //! Maps each bucket to the account that owns it.
 //!
-//! **Invariants.** A bucket has at most one owner, whatever the order of the entries. No pattern
+//! **Invariants.** A bucket has at most one owner, in any order of the entries. No pattern
 //! covers a name at which a store serves an API of its own.
 
 use std::collections::BTreeMap;

@@ -5,7 +5,7 @@ use thiserror::Error;
 
 use crate::proxy::{Refusal, Reply, S3};
 
-/// The reason why the rules refuse an S3 request, whatever its sender's policies allow.
+/// The reason why the rules refuse an S3 request, even if its sender's policies allow it.
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum S3Refusal {

@@ -54,7 +54,7 @@ impl GatewaysHttp {
         };
         let mut request = request.map_err(invalid)?;
         if request.needs_body(service) {
-            // The subrequest of `auth_request` has no body, whatever the client sent.
+            // The subrequest of `auth_request` has no body, even if the client sent one.
             let body = self.callers.body(client, body).await?;
             if !body.bytes.is_empty() {
                 request.set_body(&body.bytes);
