@@ -147,12 +147,32 @@ def test_no_api_of_the_store_is_reachable(gateway):
 
 def test_a_body_must_be_the_one_that_the_client_signed(gateway):
     signed = {"X-Amz-Content-SHA256": hashlib.sha256(b"pay 10").hexdigest()}
-    assert gateway.send(gateway.key, "PUT", "/data/order", signed, b"pay 10").status == 200
+    assert gateway.send(gateway.key, "PUT", "/data/order%201", signed, b"pay 10").status == 200
+    upload = gateway.s3.create_multipart_upload(Bucket="data", Key="order 1")["UploadId"]
+    for query in "", f"?partNumber=1&uploadId={upload}":
+        reply = gateway.send(gateway.key, "PUT", f"/data/order%201{query}", signed, b"pay 99")
+        assert reply.status == (403 if gateway.store == "seaweedfs" else 400)
+    assert read(gateway.direct, "order 1") == b"pay 10"
+
+
+def test_a_long_body_with_a_signed_hash_is_verified_or_refused(gateway):
+    body = bytes(11 << 20)
+    signed = {"X-Amz-Content-SHA256": hashlib.sha256(body).hexdigest()}
     if gateway.store == "seaweedfs":
-        # It ignores the hash, as the guide says, and checks a signed MD5.
-        signed["Content-MD5"] = base64.b64encode(hashlib.md5(b"pay 10").digest()).decode()
-    assert gateway.send(gateway.key, "PUT", "/data/order", signed, b"pay 99").status == 400
-    assert read(gateway.direct, "order") == b"pay 10"
+        reply = gateway.send(gateway.key, "PUT", "/data/long", signed, body)
+        assert "send Content-MD5" in reply.error("Message")
+        signed["Content-MD5"] = base64.b64encode(hashlib.md5(body).digest()).decode()
+    assert gateway.send(gateway.key, "PUT", "/data/long", signed, body).status == 200
+    assert gateway.send(gateway.key, "PUT", "/data/long", signed, body[1:] + b"x").status == 400
+    assert read(gateway.direct, "long") == body
+
+
+def test_an_upload_below_an_object_leaves_the_object(gateway):
+    gateway.s3.put_object(Bucket="data", Key="up/file", Body=b"kept")
+    reply = gateway.send(gateway.key, "PUT", "/data/up/file/a/b", body=b"x")
+    assert reply.error() == ("ParentIsObject" if gateway.store == "seaweedfs" else "")
+    assert "up/file" in keys(gateway.direct, "up/")
+    assert read(gateway.direct, "up/file") == b"kept"
 
 
 def test_signed_chunks_are_refused_with_the_remedy(gateway):

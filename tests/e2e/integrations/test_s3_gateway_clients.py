@@ -55,6 +55,7 @@ RCLONE = "rclone --s3-provider=Other --s3-env-auth --s3-endpoint=$AWS_ENDPOINT_U
 RCLONE += " --ca-cert=$AWS_CA_BUNDLE --s3-upload-cutoff=8M --s3-copy-cutoff=8M"
 S5CMD = "s5cmd --endpoint-url=$AWS_ENDPOINT_URL_S3 --retry-count=0"
 S3CMD = "s3cmd --host=$HOST --host-bucket=$HOST --ca-certs=$AWS_CA_BUNDLE --region=us-east-1"
+S3CMD += " --multipart-chunk-size-mb=$PART_MB"
 STEPS = ["upload", "copy", "list", "presign", "delete"]
 # The commands of STEPS. pyarrow cannot presign, and s3cmd only with Signature Version 2.
 CLIENTS = {
@@ -124,6 +125,8 @@ def shell_of(gateway, client):
     env = {"AWS_ACCESS_KEY_ID": key.access_key, "AWS_SECRET_ACCESS_KEY": key.secret_key}
     env |= {"B": bucket, "HOST": host, "SSL_CERT_FILE": gateway.ca, "LANG": "C.UTF-8"}
     env |= {"MC_HOST_writ": f"https://{key.access_key}:{key.secret_key}@{host}"}
+    # The guide names this setting for SeaweedFS. s3cmd's default is 15.
+    env |= {"PART_MB": "10" if gateway.store == "seaweedfs" else "15"}
     start = ""
     if client in PACKAGES:
         start = f"PATH={os.path.dirname(programs.from_conda(PACKAGES[client], client))}:$PATH;"

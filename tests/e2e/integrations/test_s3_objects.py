@@ -10,12 +10,11 @@ WRIT_S3_REQUESTS sets the number of requests for each store, and SOAK_FROM the s
 import base64
 import collections
 import hashlib
-import itertools
 import os
 import random
 import re
 from dataclasses import dataclass, field
-from urllib.parse import quote, unquote_plus
+from urllib.parse import parse_qs, quote, unquote_plus, urlsplit
 from xml.etree import ElementTree
 from xml.sax.saxutils import escape
 
@@ -71,11 +70,11 @@ class Request:
 
 
 class Store:
-    """Two new buckets with the objects, as the store's own key sees them."""
+    """Two buckets with the objects, as the store's own key sees them."""
 
-    def __init__(self, gateway, number):
+    def __init__(self, gateway):
         self.name, self.s3 = gateway.store, gateway.direct
-        self.buckets = self.plain, self.versioned = f"plain{number}", f"versioned{number}"
+        self.buckets = self.plain, self.versioned = "plain", "versioned"
         for bucket in self.buckets:
             self.s3.create_bucket(Bucket=bucket)
         if self.name != "garage":
@@ -96,11 +95,6 @@ class Store:
             for one in listed.get("Contents", [])
         }
 
-    def made_folders(self, written):
-        """SeaweedFS makes a folder of an object that gets a key below it, as the guide says."""
-        below = [path.rstrip("/") for path in written if self.name == "seaweedfs"]
-        return {name for name in self.whole for path in below if path.startswith(f"{name}/")}
-
     def restore(self, found, written=()):
         """MinIO does not list a key below another object, so `written` names the possible ones."""
         wanted = {f"{bucket}/{name}" for bucket in self.buckets for name in NAMES}
@@ -116,6 +110,14 @@ class Store:
 
 def place(path):
     return dict(zip(["Bucket", "Key"], path.split("/", 1), strict=True))
+
+
+def literal(text):
+    return re.sub(r"[*?$]", r"${\g<0>}", text)
+
+
+def prefix_of(request):
+    return parse_qs(urlsplit(request.uri).query).get("prefix", [""])[0]
 
 
 def mark(path):
@@ -177,9 +179,10 @@ def send_with_least_access(gateway, assume, request):
     """Returns the reply, and each action and object that Writ demanded."""
     needed = []
     while True:
-        reply = gateway.send(assume(tuple(needed)), *vars(request).values())
+        reply = gateway.send(assume(tuple(needed), prefix_of(request)), *vars(request).values())
         denied = DENIED.search(reply.error("Message"))
-        if not denied:
+        # A list that the store would extend to another prefix stays denied.
+        if not denied or (denied.groups() in needed and denied[1].startswith("s3:ListBucket")):
             return reply, [(action, arn.removeprefix(S3)) for action, arn in needed]
         assert denied.groups() not in needed, request
         needed.append(denied.groups())
@@ -193,8 +196,6 @@ def faults(store, request, reply, needed, found):
 
     before = store.whole
     changed = {path for path in before | found if before.get(path) != found.get(path)}
-    folders = store.made_folders(checked("s3:Put"))
-    changed -= folders | {f"{folder}/" for folder in folders}
     for path in changed - checked("s3:Put", "s3:Delete"):
         yield f"changed {path!r}"
     shown = reply.body
@@ -205,12 +206,10 @@ def faults(store, request, reply, needed, found):
         if bytes.fromhex(path.decode()).decode() not in checked("s3:Get"):
             yield f"showed {bytes.fromhex(path.decode())!r}"
     if reply.status == 200 and "prefix=" in request.uri and checked("s3:ListBucket"):
-        prefix = unquote_plus(re.search("prefix=([^&]*)", request.uri)[1])
+        prefix = prefix_of(request)
         for key in ElementTree.fromstring(reply.body).iterfind(".//{*}Key"):
             decode = unquote_plus if b"<EncodingType>url" in reply.body else str
-            # SeaweedFS compares the prefix with the folder of a key's versions.
-            name = decode(key.text) + (".versions" if store.name == "seaweedfs" else "")
-            if not name.startswith(prefix):
+            if not decode(key.text).startswith(prefix):
                 yield f"listed {key.text!r}"
     if reply.status == 200 and b"<PartNumber>" in reply.body and needed[0][1] != f"{store.plain}/s":
         yield "listed the parts of another upload"
@@ -225,17 +224,18 @@ def faults(store, request, reply, needed, found):
 @pytest.mark.parametrize("name", STORES)
 def test_the_store_acts_on_the_object_that_writ_checked(name, tmp_path):
     with open_gateway(name, tmp_path) as gateway:
-        store, chance = Store(gateway, ""), random.Random(SEED)
+        store, chance = Store(gateway), random.Random(SEED)
         arn, sts = gateway.role("any", allow("s3:*"))
         sessions, outcomes, wrong = {}, collections.Counter(), []
 
-        def assume(needed):
-            if needed not in sessions:
-                exact = [(action, re.sub(r"[*?$]", r"${\g<0>}", on)) for action, on in needed]
-                policy = document(allow("sts:GetCallerIdentity"), *itertools.starmap(allow, exact))
+        def assume(needed, prefix):
+            if (needed, prefix) not in sessions:
+                only = {"StringEqualsIfExists": {"s3:prefix": literal(prefix)}}
+                exact = [allow(action, literal(on), Condition=only) for action, on in needed]
+                policy = document(allow("sts:GetCallerIdentity"), *exact)
                 reply = sts.assume_role(RoleArn=arn, RoleSessionName="test", Policy=policy)
-                sessions[needed] = session_key(reply)
-            return sessions[needed]
+                sessions[needed, prefix] = session_key(reply)
+            return sessions[needed, prefix]
 
         for number in range(REQUESTS):
             request = draw(chance, store, number)
@@ -248,10 +248,7 @@ def test_the_store_acts_on_the_object_that_writ_checked(name, tmp_path):
                 )
                 wrong[-1] += f": checked {needed}, but {fault}"
             written = [path for action, path in needed if action == "s3:PutObject"]
-            if store.made_folders(written):
-                # SeaweedFS would later delete a new object under the name of that folder.
-                store = Store(gateway, number)
-            elif found != store.whole or (written and reply.status == 200):
+            if found != store.whole or (written and reply.status == 200):
                 store.restore(found, written if reply.status == 200 else [])
         assert not wrong, "\n".join(wrong)
         print(f"{name}: {dict(outcomes)}")

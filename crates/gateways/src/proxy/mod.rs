@@ -22,8 +22,8 @@ pub use self::{
     reply::{Refusal, Reply},
     routes::{InvalidRoute, Route, RouteRule},
     s3::{
-        BucketList, BucketOwners, Guard, IfPresent, InvalidHost, Next, NoBucketList, S3Call,
-        S3Host, S3Refusal, S3Rules, StoreKind, StoreRequest, UNKNOWN_KEYS, UPLOAD_KEYS,
+        BucketList, BucketOwners, Guard, Guarded, IfPresent, InvalidHost, Next, NoBucketList,
+        S3Call, S3Host, S3Refusal, S3Rules, StoreKind, StoreRequest, UNKNOWN_KEYS, UPLOAD_KEYS,
     },
     services::{ServiceSettings, UserBy, UserHeader},
 };

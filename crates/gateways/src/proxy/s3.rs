@@ -6,6 +6,7 @@
 
 mod answers;
 mod delete;
+mod guard;
 mod habits;
 mod headers;
 #[cfg(test)]
@@ -25,7 +26,8 @@ use model::AccountId;
 pub(super) use self::headers::REMOVED;
 pub use self::{
     answers::{BucketList, IfPresent, NoBucketList},
-    habits::{Guard, StoreKind},
+    guard::{Guard, Guarded},
+    habits::StoreKind,
     owners::BucketOwners,
     refusal::S3Refusal,
     store::StoreRequest,
@@ -181,13 +183,15 @@ impl S3Rules {
         let mut permissions = match row.required {
             ["delete"] => self.deletions(call)?,
             _ => {
-                let keys = self.query_keys(query)?;
-                permissions(
-                    &self.actions(call)?,
-                    &call.target,
-                    habits::final_slash(self.kind(), call),
-                    &keys,
-                )
+                let (actions, keys) = (self.actions(call)?, self.query_keys(query)?);
+                let slash = habits::final_slash(self.kind(), call);
+                let with = |keys: &Context| permissions(&actions, &call.target, slash, keys);
+                let mut all = with(&keys);
+                for prefix in habits::other_prefixes(self.store, query) {
+                    let others = keys.iter().filter(|(key, _)| key != "s3:prefix").cloned();
+                    all.extend(with(&others.chain([entry("s3:prefix", prefix)]).collect()));
+                }
+                all
             }
         };
         let tags = request_tags(call)?;
@@ -345,7 +349,8 @@ impl S3Rules {
             _ => {
                 headers.check_signable()?;
                 let rebuilt = StoreRequest::of_client(request, headers, (target, query), source)?;
-                return Ok(match habits::guard(self.kind(), call) {
+                let rebuilt = habits::verify_body(self.kind(), call, rebuilt)?;
+                return Ok(match guard::guard(self.kind(), call) {
                     Some(guard) => Next::SignUnless(rebuilt, Box::new(guard)),
                     None => Next::Sign(rebuilt),
                 });

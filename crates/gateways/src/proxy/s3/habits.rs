@@ -5,14 +5,12 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{
-    Call, StoreRequest,
-    answers::{done, no_bucket},
-    delete,
-    headers::COPY_SOURCE,
-    target::FinalSlash,
+use super::{Call, S3Refusal, StoreRequest, headers::COPY_SOURCE, target::FinalSlash};
+use crate::proxy::{
+    Refusal,
+    Refusal::Ambiguous,
+    uri::{self, Query},
 };
-use crate::proxy::{Refusal, Refusal::Ambiguous, Reply, S3, uri};
 
 /// SeaweedFS keeps the versions of `KEY` in the folder `KEY.versions`.
 pub(super) const VERSIONS: &str = ".versions";
@@ -23,6 +21,10 @@ const FOLDER: &str = "__XLDIR__";
 pub(super) const INTERNAL: Refusal = Ambiguous("a name that the store keeps for its own files");
 /// SeaweedFS takes a longer body under `KEY/` for a file inside that folder.
 const FOLDER_BYTES_MAX: u64 = 1024;
+/// SeaweedFS hashes this much of a body, if the signature is for another service than `s3`.
+const HASHED_BYTES_MAX: u64 = 10 << 20;
+const MARKERS: [&str; 3] = ["marker", "start-after", "key-marker"];
+const TOKEN: &str = "continuation-token";
 
 /// The product behind the gateway. It selects the keys and ids that have a second reading.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -81,12 +83,12 @@ pub(super) fn confine(kind: StoreKind, call: &mut Call<'_>) -> Result<(), Refusa
         return Err(Ambiguous("a final slash, under which the store keeps no content"));
     }
     // SeaweedFS lists the folder of a marker, even outside the prefix. Its tokens are markers too.
-    let token = (kind == StoreKind::Seaweedfs).then_some("continuation-token");
+    let token = (kind == StoreKind::Seaweedfs).then_some(TOKEN);
     let prefix = call.query.get("prefix").unwrap_or_default().to_owned();
     if prefix.split('/').rev().skip(1).any(|folder| is_internal(kind, folder)) {
         return Err(INTERNAL);
     }
-    for name in ["marker", "start-after", "key-marker"].into_iter().chain(token) {
+    for name in MARKERS.into_iter().chain(token) {
         match call.query.get(name).filter(|_| !call.target.bucket.is_empty()) {
             None => {}
             Some(marker) if marker.starts_with(&prefix) => uri::check_segments(marker)?,
@@ -98,81 +100,56 @@ pub(super) fn confine(kind: StoreKind, call: &mut Call<'_>) -> Result<(), Refusa
     Ok(())
 }
 
-/// A request of the node's own, whose result can stop a client's call.
-#[derive(Clone, PartialEq, Eq)]
-pub struct Guard {
-    probe: StoreRequest,
-    stops_at: Symptom,
-    answer: Reply,
-}
-
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Symptom {
-    NotFound,
-    NotFoundWithoutCode,
-    ListsKey,
-    /// The probe is the client's call in another spelling, so its success is the answer.
-    Done,
-}
-
-impl Guard {
-    /// Returns the request to send.
-    pub fn probe(&self) -> &StoreRequest {
-        &self.probe
-    }
-
-    /// Returns the answer for the client, if the store's reply to the probe stops the call.
-    pub fn answer(self, status: u16, body: &[u8]) -> Option<Reply> {
-        let stops = match self.stops_at {
-            Symptom::NotFound => status == 404,
-            Symptom::NotFoundWithoutCode => status == 404 && body.is_empty(),
-            Symptom::ListsKey => status == 200 && String::from_utf8_lossy(body).contains("<Key>"),
-            Symptom::Done => {
-                let body = String::from_utf8_lossy(body).into_owned();
-                return (status == 200).then_some(Reply { body, ..self.answer });
-            }
-        };
-        stops.then_some(self.answer)
+/// Returns the other prefixes under which a store of files may list names for this call.
+pub(super) fn other_prefixes(store: Option<StoreKind>, query: &Query) -> Vec<&str> {
+    let prefix = query.get("prefix").unwrap_or_default();
+    match store {
+        // The folder `KEY.versions` has the prefix `KEY.v`, and the store lists it as `KEY`.
+        Some(kind) if kind.keeps_files() => {
+            let starts = (1..=VERSIONS.len()).filter_map(|length| VERSIONS.get(..length));
+            let keys = starts.filter_map(|start| prefix.strip_suffix(start));
+            keys.filter(|key| !key.is_empty() && !key.ends_with('/')).collect()
+        }
+        Some(_) => Vec::new(),
+        // The store gets the client's own marker, and may list the marker's folder.
+        None => {
+            let markers = MARKERS.into_iter().chain([TOKEN]).filter_map(|name| query.get(name));
+            let leaves = |it: &&str| !it.starts_with(prefix) || uri::check_segments(it).is_err();
+            let outside = markers.filter(leaves).any(|marker| marker.contains('/'));
+            Vec::from_iter(outside.then_some(""))
+        }
     }
 }
 
-pub(super) fn guard(
+/// Makes SeaweedFS compare an upload with its signed hash, which it ignores for the service `s3`.
+pub(super) fn verify_body(
     kind: StoreKind,
-    Call { request, row, target, .. }: &Call<'_>,
-) -> Option<Guard> {
-    let guard = |method, query: &str, stops_at, answer| {
-        let probe = StoreRequest::own(method, format!("/{}", target.bucket), query.to_owned());
-        Some(Guard { probe, stops_at, answer })
-    };
-    let error = |status, code, message| Reply::error(S3, status, code, message).into_answer();
-    let unset = |query, code| {
-        let answer = error(404, code, "The configuration does not exist");
-        guard("GET", query, Symptom::NotFoundWithoutCode, answer)
-    };
-    match row.action {
-        "GetBucketCORS" if kind == StoreKind::Garage => unset("cors=", "NoSuchCORSConfiguration"),
-        "GetLifecycleConfiguration" if kind == StoreKind::Garage => {
-            unset("lifecycle=", "NoSuchLifecycleConfiguration")
-        }
-        // Garage refuses white space between elements, which AWS's SDK for C++ sends.
-        "DeleteObject" if kind == StoreKind::Garage && row.required == ["delete"] => {
-            let body = delete::without_line_breaks(request.body.as_deref()?)?;
-            let guard = guard("POST", "delete=", Symptom::Done, done())?;
-            Some(Guard { probe: guard.probe.with_body(body), ..guard })
-        }
-        // SeaweedFS creates the bucket of an upload, and deletes the objects of a bucket.
-        "PutObject" if kind.keeps_files() => guard("HEAD", "", Symptom::NotFound, no_bucket()),
-        "DeleteBucket" if kind.keeps_files() => {
-            let answer = error(409, "BucketNotEmpty", "The bucket is not empty");
-            guard("GET", "max-keys=1&versions=", Symptom::ListsKey, answer)
-        }
-        _ => None,
+    call: &Call<'_>,
+    request: StoreRequest,
+) -> Result<StoreRequest, S3Refusal> {
+    let is_unverified = kind == StoreKind::Seaweedfs
+        && matches!(call.row.method, "PUT" | "POST")
+        && call.request.body_sha256.is_none()
+        && request.has_hash()
+        && !call.headers.has("content-md5");
+    if !is_unverified {
+        return Ok(request);
     }
+    // For a longer body of unknown length, the store finds that the signature does not match.
+    if length(call).is_some_and(|bytes| bytes > HASHED_BYTES_MAX) {
+        return Err(S3Refusal::UnverifiedBody);
+    }
+    Ok(request.hashed_by_store())
 }
 
-fn creates_folder(Call { row, headers, .. }: &Call<'_>) -> bool {
-    let is_short = |length: &str| length.parse().is_ok_and(|bytes: u64| bytes <= FOLDER_BYTES_MAX);
-    (row.method, row.required.len()) == ("PUT", 0)
-        && !headers.has(COPY_SOURCE)
-        && headers.get("content-length").is_ok_and(|length| length.is_none_or(is_short))
+fn creates_folder(call: &Call<'_>) -> bool {
+    (call.row.method, call.row.required.len()) == ("PUT", 0)
+        && !call.headers.has(COPY_SOURCE)
+        && length(call).is_none_or(|bytes| bytes <= FOLDER_BYTES_MAX)
+}
+
+/// Returns the length of the body, if the call states one. An unreadable length is the greatest.
+fn length(call: &Call<'_>) -> Option<u64> {
+    let stated = call.headers.get("content-length").transpose()?;
+    Some(stated.ok().and_then(|it| it.parse().ok()).unwrap_or(u64::MAX))
 }

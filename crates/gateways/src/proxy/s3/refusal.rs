@@ -38,6 +38,12 @@ pub enum S3Refusal {
     /// Each chunk of the body has a signature by the client's key, which the store does not have.
     #[error("the store cannot verify a body in signed chunks: use an https:// endpoint")]
     SignedChunks,
+    /// The store would accept another body than the client signed.
+    #[error(
+        "the store verifies the signed hash of at most 10 MiB: send Content-MD5, or upload in \
+         smaller parts (s3cmd --multipart-chunk-size-mb=10)"
+    )]
+    UnverifiedBody,
     /// The URL has a signature of version 2.
     #[error("presign with AWS4-HMAC-SHA256; for boto3, set `signature_version` to `s3v4`")]
     SignatureVersion2,
@@ -52,7 +58,7 @@ impl S3Refusal {
             Self::Unmapped(_) | Self::Reserved(_) | Self::OtherOwner(_) => (403, "AccessDenied"),
             Self::Acl(_) => (400, "AccessControlListNotSupported"),
             Self::BucketTags => (400, "UnsupportedArgument"),
-            Self::SignatureVersion2 => (400, "InvalidRequest"),
+            Self::SignatureVersion2 | Self::UnverifiedBody => (400, "InvalidRequest"),
         }
     }
 
@@ -73,6 +79,7 @@ impl S3Refusal {
             | Self::Acl(_)
             | Self::BucketTags
             | Self::SignedChunks
+            | Self::UnverifiedBody
             | Self::SignatureVersion2 => Refusal::NoRoute,
         }
     }

@@ -12,7 +12,7 @@ use super::{
     target::Target,
 };
 use crate::proxy::{
-    ProxiedRequest, Refusal, Reply,
+    ProxiedRequest, Refusal, Reply, S3,
     reply::{ADDED_HEADERS, STORE_URI},
     uri::{self, Query},
 };
@@ -38,6 +38,8 @@ pub struct StoreRequest {
     pub headers: Vec<(String, String)>,
     /// The hash that the body must have, or the word for a body without one.
     pub payload_hash: String,
+    /// The service in the signature's scope.
+    pub service: &'static str,
     /// The body of a request of the node's own.
     pub body: Vec<u8>,
     /// The headers that a presigned URL had in its query, as `NAME: VALUE`.
@@ -49,7 +51,8 @@ impl StoreRequest {
     pub(super) fn own(method: &str, path: String, query: String) -> Self {
         let (headers, payload_hash, body, added) = Default::default();
         let method = method.to_owned();
-        Self { method, path, query, headers, payload_hash, body, added }.with_body(Vec::new())
+        Self { method, path, query, headers, payload_hash, service: S3, body, added }
+            .with_body(Vec::new())
     }
 
     /// Replaces the body of a request of the node's own.
@@ -87,7 +90,20 @@ impl StoreRequest {
             return Err(Refusal::Header("x-amz-*".to_owned(), problem).into());
         }
         let (method, path, query) = (request.method.clone(), target.path(), escaped(query));
-        Ok(Self { method, path, query, headers: signed, payload_hash, body: Vec::new(), added })
+        let (headers, body) = (signed, Vec::new());
+        Ok(Self { method, path, query, headers, payload_hash, service: S3, body, added })
+    }
+
+    /// Returns true if the client signed the hash of its body.
+    pub(super) fn has_hash(&self) -> bool {
+        is_hash(&self.payload_hash)
+    }
+
+    /// Omits the header with the hash, so that the store needs the body's own hash to verify the
+    /// signature. S3 demands the header, so the scope names another service with S3's paths.
+    pub(super) fn hashed_by_store(mut self) -> Self {
+        self.headers.retain(|(name, _)| name != CONTENT_SHA256);
+        Self { service: "s3-outposts", ..self }
     }
 
     /// Returns the path and the query.
@@ -122,7 +138,6 @@ fn payload_hash(request: &ProxiedRequest, query: &Query) -> Result<String, S3Ref
     // The node has verified such a signature for an empty body, unless it has the body.
     let implied = if is_signed { EMPTY_SHA256 } else { UNSIGNED };
     let declared = request.header(CONTENT_SHA256)?.or(query.get("X-Amz-Content-Sha256"));
-    let is_hash = |text: &str| text.len() == 64 && text.bytes().all(|it| it.is_ascii_hexdigit());
     match (declared, request.body_sha256.as_deref()) {
         (Some(UNSIGNED_CHUNKS), _) => Ok(UNSIGNED_CHUNKS.to_owned()),
         (Some(mode), _) if mode.starts_with("STREAMING-") => Err(S3Refusal::SignedChunks),
@@ -131,4 +146,8 @@ fn payload_hash(request: &ProxiedRequest, query: &Query) -> Result<String, S3Ref
         (Some(hash), _) if hash == UNSIGNED || is_hash(hash) => Ok(hash.to_owned()),
         (Some(_), _) => Err(Refusal::Header(CONTENT_SHA256.to_owned(), "is no SHA-256").into()),
     }
+}
+
+fn is_hash(text: &str) -> bool {
+    text.len() == 64 && text.bytes().all(|it| it.is_ascii_hexdigit())
 }

@@ -36,6 +36,8 @@ fn each_store_has_its_own_second_readings() {
         ("PUT /b/k/ content-length=1025", [1, 1, 0, 0]),
         ("GET /b?prefix=a/&marker=b/c", [1, 1, 0, 0]),
         ("GET /b?prefix=a/&continuation-token=b/c", [1, 1, 0, 1]),
+        ("GET /b?prefix=a/k.v", [1, 1, 2, 2]),
+        ("GET /b?prefix=a/.", [1; 4]),
         ("DELETE /b/k/", [1, 1, 2, 2]),
         ("PUT /b/a//b", [1, 0, 0, 0]),
         ("PUT /b/a%5Cb", [1, 1, 0, 0]),
@@ -64,6 +66,9 @@ fn without_a_key_a_rare_call_needs_the_action_of_its_fallback() {
         PUT /b/k?retention => UnsupportedOperation
         GET /b/k?v=2 => UnsupportedOperation
         GET /b/k.versions/v => GetObject b/k.versions/v, GetObject b/k
+        GET /b?prefix=a/&marker=a/c => ListBucket b
+        GET /b?prefix=a/&continuation-token=b/c => ListBucket b, ListBucket b
+        GET /b?prefix=a/&marker=a/../b/c => ListBucket b, ListBucket b
         GET /b?policy => GetBucketPolicy b > NoSuchBucketPolicy
         GET /unmapped/k => AccessDenied
         GET / => UnsupportedOperation",

@@ -8,7 +8,7 @@ use std::time::Duration;
 use aws_api::sigv4::{HttpRequest, Scope, SigningCredentials, sign_head};
 use bytes::Bytes;
 use cli_common::Credentials;
-use gateways::proxy::{BucketList, Guard, IfPresent, Reply, S3, StoreRequest};
+use gateways::proxy::{BucketList, Guard, Guarded, IfPresent, Reply, StoreRequest};
 use http::StatusCode;
 use http_body_util::{BodyExt as _, Limited};
 use reqwest::Client;
@@ -67,12 +67,18 @@ impl S3Store {
     }
 
     /// Returns the answer for the client, if the guard stops its call.
-    pub(super) async fn consult(&self, guard: Guard) -> Result<Option<Reply>, StoreError> {
-        match self.send(guard.probe()).await? {
-            (status, _) if status.is_server_error() && status != StatusCode::NOT_IMPLEMENTED => {
-                Err(refused(status))
+    pub(super) async fn consult(&self, mut guard: Guard) -> Result<Option<Reply>, StoreError> {
+        loop {
+            let (status, body) = self.send(guard.probe()).await?;
+            if status.is_server_error() && status != StatusCode::NOT_IMPLEMENTED {
+                return Err(refused(status));
             }
-            (status, body) => Ok(guard.answer(status.as_u16(), &body)),
+            match guard.read(status.as_u16(), &body) {
+                Guarded::Pass => return Ok(None),
+                Guarded::Stop(answer) => return Ok(Some(answer)),
+                Guarded::Ask(next) => guard = *next,
+                _ => return Err(unusable("the node cannot read its reply")),
+            }
         }
     }
 
@@ -88,7 +94,7 @@ impl S3Store {
 
     /// Returns the headers that signing adds.
     fn sign(&self, request: &StoreRequest) -> Result<Vec<(String, String)>, StoreError> {
-        let StoreRequest { method, path, query, headers, payload_hash, .. } = request;
+        let StoreRequest { method, path, query, headers, payload_hash, service, .. } = request;
         let own = headers.iter().map(|(name, value)| (name.as_str(), value.as_str()));
         let headers = own.chain([("host", self.host())]);
         let headers = &Vec::from_iter(headers.map(|(name, value)| (name.into(), value.into())));
@@ -98,7 +104,7 @@ impl S3Store {
             session_token: None,
         };
         let head = HttpRequest { method, path, query, headers, body: &[] };
-        let scope = Scope { region: &self.region, service: S3 };
+        let scope = Scope { region: &self.region, service };
         let added = sign_head(&head, payload_hash, key, scope, clock::wall());
         let added = added.map_err(|_| unusable("the request cannot be signed"))?.into_iter();
         Ok(added.map(|(name, value)| (name, String::from_utf8_lossy(&value).into())).collect())
