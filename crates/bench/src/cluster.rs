@@ -182,6 +182,8 @@ pub(crate) struct Cluster {
     pub(crate) nodes: Vec<Node>,
     /// Those of them, and of others, that were started here and not by `writ dev`.
     own: BTreeMap<u32, Child>,
+    /// The first port of each node that has joined. It may not listen yet.
+    given_ports: Vec<u16>,
     /// The CA's certificate, PEM.
     pub(crate) ca_pem: String,
     /// Signs everything that is measured.
@@ -209,7 +211,7 @@ impl Cluster {
         let found = std::path::absolute(program).ok().filter(|path| path.is_file());
         let program = found.ok_or_else(|| Error::NoProgram(program.to_owned()))?;
         let Shape { writers, replicas, relayed, all_busy: _ } = shape;
-        let base = free_ports()?;
+        let base = free_ports(PORTS, &[])?;
         let relays =
             if relayed { start_relays(base, writers + replicas).await? } else { Vec::new() };
         let directory = tempfile::Builder::new().prefix("writ-bench-").tempdir_in(place);
@@ -254,6 +256,7 @@ impl Cluster {
             account_id,
             nodes,
             own,
+            given_ports: Vec::new(),
             ca_pem,
             key,
         })
@@ -359,7 +362,8 @@ impl Cluster {
     /// Starts a further read replica, with these variables.
     pub(crate) async fn join_node(&mut self, variables: &[(&str, &str)]) -> Result<Ops, Error> {
         let token = self.operate(&["token", "create", "--role", "replica"]).await?;
-        let base = free_ports()?;
+        let base = free_ports(OPS_PORT + 1, &self.given_ports)?;
+        self.given_ports.push(base);
         let local = |port: u16| format!("127.0.0.1:{}", base + port);
         let mut command = Command::new(&self.program);
         command
@@ -369,10 +373,6 @@ impl Cluster {
             .args(["--listen-ops", &local(OPS_PORT), "--join", self.first().grpc()])
             .envs(variables.iter().copied())
             .env("WRIT_JOIN_TOKEN", token.trim());
-        if self.shape.relayed {
-            self.relays.extend(start_relays(base, 1).await?);
-            command.args(["--advertise-grpc", &local(RELAY_PORT)]);
-        }
         let child = self.spawn(command)?;
         let pid = child.id().unwrap_or_default();
         self.own.insert(pid, child);
@@ -516,14 +516,15 @@ fn ca_pem(path: &Path) -> Result<String, Error> {
 }
 
 /// The first port of a block in which nothing listens.
-fn free_ports() -> Result<u16, Error> {
+fn free_ports(count: u16, given: &[u16]) -> Result<u16, Error> {
     let is_free = |port| TcpListener::bind((Ipv4Addr::LOCALHOST, port)).is_ok();
-    let blocks: Vec<u16> = (FIRST_PORT..LAST_PORT).step_by(usize::from(PORTS)).collect();
+    let blocks: Vec<u16> = (FIRST_PORT..LAST_PORT).step_by(usize::from(count)).collect();
     // Runs side by side begin at different blocks, so that they seldom want the same one.
     let first = std::process::id() as usize % blocks.len();
     let mut blocks = blocks.iter().cycle().skip(first).take(blocks.len());
     // Downwards: a relay ends the search before it binds a port that a starting node needs.
-    let free = blocks.find(|base| (**base..**base + PORTS).rev().all(is_free));
+    let free =
+        blocks.find(|base| !given.contains(base) && (**base..**base + count).rev().all(is_free));
     free.copied().ok_or(Error::NoPorts)
 }
 

@@ -143,10 +143,8 @@ struct Arguments {
     #[arg(long, default_value_t = checks::PRINCIPALS)]
     #[arg(value_parser = clap::value_parser!(u64).range(checks::PRINCIPALS..=2_000_000))]
     principals: u64,
-    /// The numbers of read replicas at which `fleet` measures.
-    #[arg(long, default_value = "10,100", value_delimiter = ',')]
-    #[arg(value_parser = clap::value_parser!(u16).range(1..=150))]
-    replicas: Vec<u16>,
+    #[command(flatten)]
+    fleet: fleet::Options,
     /// A JSON lines file of AWS's managed policies, for the rows of `checks` with conditions, and
     /// for the callers with nine policies in `writes` and `cost`.
     #[arg(long)]
@@ -200,7 +198,7 @@ fn main() -> ExitCode {
 }
 
 async fn run(arguments: Arguments) -> Result<String, Error> {
-    let Arguments { benchmark, json, users, transactions, entities, replicas, .. } = arguments;
+    let Arguments { benchmark, json, users, transactions, entities, .. } = arguments;
     let setting = Setting {
         place: arguments.directory.map_or_else(cluster::beside_this_program, Ok)?,
         row: Duration::from_secs(arguments.seconds),
@@ -217,7 +215,7 @@ async fn run(arguments: Arguments) -> Result<String, Error> {
         Benchmark::Replay => return print(&replay::measure(users)?, json),
         Benchmark::Cost => return print(&cost::run(&setting, &arguments.cost).await?, json),
         Benchmark::Idle => return print(&idle::run(&setting).await?, json),
-        Benchmark::Fleet => return print(&fleet::run(&setting, replicas).await?, json),
+        Benchmark::Fleet => return print(&fleet::run(&setting, &arguments.fleet).await?, json),
         Benchmark::Scale => return print(&scale::run(&setting, users).await?, json),
         Benchmark::ScaleSnapshot => {
             return scale::generate::fill(&setting.place, users).map(|()| String::new());

@@ -13,6 +13,7 @@ pub mod dump;
 pub mod duration;
 mod environment;
 pub mod exit;
+pub mod fleet;
 mod known;
 pub mod logins;
 pub mod members;

@@ -2,23 +2,26 @@
 //!
 //! **Must not know:** how a node knows.
 
-use std::{cmp::Reverse, time::Duration};
+use std::{cmp::Reverse, net::SocketAddr, time::Duration};
 
-use cli_common::members::{Member, Members};
+use cli_common::{
+    fleet,
+    members::{Member, Members},
+};
 use futures_util::future::join_all;
-use rpc::v1::cluster_client::ClusterClient;
+use rpc::v1::{cluster_client::ClusterClient, membership_client::MembershipClient};
 use serde_json::{Value, json};
 use tokio::time::timeout;
 use tonic::{Code, Status};
 use wire::v1::{
-    GetStatusReply, GetStatusRequest, NodeState, NodeStatus, Role, RosterEntry, VersionVector,
-    node_status::DigestState,
+    DescribeReplicaReply, DescribeReplicaRequest, GetStatusReply, GetStatusRequest, NodeState,
+    NodeStatus, Role, RosterEntry, VersionVector, node_status::DigestState,
 };
 
 use crate::{
     Common, Environment, Exit, Output, arguments,
     exit::{Error, is_unavailable, none_answered},
-    session::{CALL_WITHIN, STATUS_WITHIN, unique},
+    session::{CALL_WITHIN, STATUS_WITHIN, request, unique},
 };
 
 /// A running member sends several heartbeats in this time.
@@ -92,6 +95,17 @@ async fn view(member: &Member, within: Duration) -> Result<GetStatusReply, Statu
     Ok(ClusterClient::new(member.caller.clone()).get_status(request).await?.into_inner())
 }
 
+/// A read replica that only dials out lists the wildcard address of its listener.
+pub(crate) fn has_address(entry: &RosterEntry) -> bool {
+    entry.grpc_address.parse::<SocketAddr>().ok().is_none_or(|it| !it.ip().is_unspecified())
+}
+
+/// Asks a writer for a read replica's own view and report.
+pub(crate) async fn describe(writer: &Member, node: u32) -> Result<DescribeReplicaReply, Status> {
+    let mut client = MembershipClient::new(writer.caller.clone());
+    Ok(client.describe_replica(request(DescribeReplicaRequest { node })).await?.into_inner())
+}
+
 /// Only a node itself knows its age, so this also asks the running members that lag. It also
 /// returns a warning for each of those that says that it cannot serve.
 async fn find_stale(members: &Members, reply: &GetStatusReply) -> (Vec<Stale>, String) {
@@ -103,6 +117,15 @@ async fn find_stale(members: &Members, reply: &GetStatusReply) -> (Vec<Stale>, S
     let lagging = running.iter().filter(|(entry, lag)| *lag > 0 && entry.node != reply.node);
     let asked = lagging.take(LAGGING_MAX).map(|(entry, _)| async move {
         let ask = async {
+            if !has_address(entry) {
+                let writer = reply
+                    .nodes
+                    .iter()
+                    .filter_map(|it| it.entry.as_ref())
+                    .find(|it| it.node == reply.node)?;
+                let writer = members.connect(&writer.grpc_address).await.ok()?;
+                return describe(&writer, entry.node).await.ok()?.status.map(Ok);
+            }
             let member = members.connect(&entry.grpc_address).await.ok()?;
             Some(view(&member, LAGGING_WITHIN).await.map_err(|refusal| (entry.node, refusal)))
         };
@@ -148,8 +171,14 @@ fn table(reply: &GetStatusReply, stale: &[Stale]) -> String {
         "cluster {cluster_id}, as node {node} sees it; leader: {leader_text}, term {term}\n"
     );
     let mut rows = vec![HEADINGS.map(str::to_owned)];
-    rows.extend(nodes.iter().map(|status| row(status, *node, *leader)));
+    let summary = fleet::summarize(reply);
+    let listed = summary.as_ref().map_or_else(|| nodes.iter().collect(), |it| it.listed.clone());
+    rows.extend(listed.into_iter().map(|status| row(status, *node, *leader)));
     text += &crate::table::render(&rows);
+    text.extend(summary.as_ref().map(fleet_table));
+    if reply.omits_replicas {
+        text += "warning: this replica reaches no writer, so it cannot list the other replicas.\n";
+    }
     if *control_plane_stalled {
         text += STALLED;
     }
@@ -162,6 +191,20 @@ fn table(reply: &GetStatusReply, stale: &[Stale]) -> String {
     }
     text += &crate::removal::warnings(&reply.may_still_serve);
     text
+}
+
+fn fleet_table(summary: &fleet::Summary<'_>) -> String {
+    let mut rows = vec![["REGION", "REPLICAS", "LAGGING", "LARGEST LAG"].map(str::to_owned)];
+    rows.extend(summary.regions.iter().map(|(name, it)| {
+        let name = crate::table::plain(name);
+        [name, it.replicas.to_string(), it.lagging.to_string(), it.lag_max.to_string()]
+    }));
+    let more = match summary.unlisted {
+        0 => String::new(),
+        count => format!(", without {count} that lag less"),
+    };
+    let regions = crate::table::render(&rows);
+    format!("\n{regions}The first table has only the replicas that lag{more}. `-o json` has all.\n")
 }
 
 fn row(status: &NodeStatus, me: u32, leader: u32) -> [String; 11] {
@@ -237,6 +280,7 @@ fn json(reply: &GetStatusReply, stale: &[Stale]) -> Value {
         "term": term,
         "control_plane_stalled": control_plane_stalled,
         "nodes": nodes.iter().map(node_json).collect::<Vec<_>>(),
+        "lagging": reply.lagging,
         "stale": stale.iter().map(stale_json).collect::<Vec<_>>(),
     })
 }
@@ -329,6 +373,6 @@ mod tests {
     #[test]
     fn the_json_has_every_field() {
         let value = json(&GetStatusReply { nodes: reply().nodes.split_off(1), ..reply() }, &[]);
-        expect![[r#"{"cluster_id":"c","control_plane_stalled":false,"leader":2,"node":1,"nodes":[{"age_ms":null,"aws_address":"","connected":true,"digest":"different","durable":{},"epoch":0,"feature_level":2,"grpc_address":"h:2","heard_ms":12,"lag":3,"node":2,"region":"eu","role":"writer","state":"active","visible":{"1":40}},{"age_ms":null,"aws_address":"","connected":false,"digest":"unknown","durable":{},"epoch":0,"feature_level":1,"grpc_address":"h:3","heard_ms":12,"lag":3,"node":3,"region":"eu","role":"replica","state":"active","visible":{"1":40}}],"stale":[],"term":5}"#]].assert_eq(&value.to_string());
+        expect![[r#"{"cluster_id":"c","control_plane_stalled":false,"lagging":[],"leader":2,"node":1,"nodes":[{"age_ms":null,"aws_address":"","connected":true,"digest":"different","durable":{},"epoch":0,"feature_level":2,"grpc_address":"h:2","heard_ms":12,"lag":3,"node":2,"region":"eu","role":"writer","state":"active","visible":{"1":40}},{"age_ms":null,"aws_address":"","connected":false,"digest":"unknown","durable":{},"epoch":0,"feature_level":1,"grpc_address":"h:3","heard_ms":12,"lag":3,"node":3,"region":"eu","role":"replica","state":"active","visible":{"1":40}}],"stale":[],"term":5}"#]].assert_eq(&value.to_string());
     }
 }

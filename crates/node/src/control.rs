@@ -25,6 +25,7 @@ mod profile;
 mod proposal;
 mod restore;
 mod roster;
+mod view;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -52,6 +53,7 @@ pub use profile::PROFILE_LEVEL;
 pub use proposal::{ProposalRefusal, may_propose};
 pub use restore::{Replacement, RestoreError};
 pub use roster::{ADDRESS_BYTES_MAX, NodeState, REGION_BYTES_MAX, Role, RosterEntry};
+pub use view::{FLEET_LEVEL, Views};
 
 /// The control plane's whole state. Clones share the parts that grow with the number of members.
 #[derive(Clone, Default, PartialEq)]
@@ -83,6 +85,10 @@ pub struct ControlState {
     stopped_writers: BTreeSet<NodeId>,
     /// The epoch of the last change of the active writers.
     writers_epoch: u64,
+    /// See [`Self::shared_epoch`]. It is 0 below [`FLEET_LEVEL`].
+    shared_epoch: u64,
+    /// The replica whose own view this is.
+    viewer: Option<NodeId>,
 }
 
 /// An account.
@@ -129,6 +135,13 @@ impl ControlState {
     }
 
     fn apply_once(&mut self, command: Option<&v1::control_command::Command>) -> Applied {
+        let (before, had_fleet) = ((self.epoch, self.shared_epoch()), self.has_fleet());
+        let applied = self.run(command);
+        self.note_epoch(before, had_fleet);
+        applied
+    }
+
+    fn run(&mut self, command: Option<&v1::control_command::Command>) -> Applied {
         use v1::control_command::Command as C;
         match command {
             Some(C::InitCluster(init)) => self.init_cluster(init),

@@ -56,10 +56,12 @@ impl Node {
         self.conflicts.extend(self.identity.set_names(Arc::clone(control.names())));
         self.note_joining(&control);
         self.control = control;
-        self.leaving.take_if(|epoch| *epoch < self.control.epoch());
+        self.leaving.take_if(|epoch| *epoch < self.control.shared_epoch());
         let mut effects = Vec::new();
         if let Some(roster) = roster {
             self.apply_limits();
+            let shared_epoch = self.control.has_fleet().then(|| self.control.shared_epoch());
+            self.replication.set_fleet(shared_epoch, self.control.omits_replicas());
             effects = self.replication.set_roster(now.ms(), roster);
         }
         effects.extend(self.replication.set_barrier(now.ms(), self.control.barrier()));

@@ -10,8 +10,8 @@ use std::sync::Arc;
 use crdt::NodeId;
 use identity::Features;
 use replication::{
-    AskKept, Compare, Digest, Fetch, Frame, Heartbeat, Hello, Item, Kept, Part, Piece, Progress,
-    Snapshot, Subscribe,
+    AskKept, Compare, Digest, Fetch, FleetNews, Frame, Heartbeat, Hello, Item, Kept, Part, Piece,
+    Progress, Snapshot, Subscribe,
 };
 use thiserror::Error;
 use wire::{
@@ -35,13 +35,24 @@ pub(crate) enum FrameError {
 pub struct Received {
     pub(crate) frame: Result<Option<Frame<Item<Transaction>>>, FrameError>,
     bytes: usize,
+    /// The part of a heartbeat that only replicas read.
+    pub(crate) news: Option<FleetNews>,
 }
 
 impl From<v1::Frame> for Received {
     fn from(frame: v1::Frame) -> Self {
         let bytes = frame.encoded_len();
-        Self { frame: from_message(frame), bytes }
+        Self { news: fleet_news(&frame), frame: from_message(frame), bytes }
     }
+}
+
+fn fleet_news(frame: &v1::Frame) -> Option<FleetNews> {
+    let Some(F::Heartbeat(heartbeat)) = &frame.frame else { return None };
+    let mut news = FleetNews::default();
+    // The sender's own progress is the last.
+    news.epoch = heartbeat.progress.last().filter(|_| heartbeat.shared_epoch > 0)?.epoch;
+    (news.shared_epoch, news.pace_ms) = (heartbeat.shared_epoch, heartbeat.pace_ms);
+    Some(news)
 }
 
 impl Received {
@@ -51,7 +62,11 @@ impl Received {
     }
 }
 
-pub(crate) fn to_message(frame: Frame<Arc<[u8]>>, features: Features) -> v1::Frame {
+pub(crate) fn to_message(
+    frame: Frame<Arc<[u8]>>,
+    features: Features,
+    news: FleetNews,
+) -> v1::Frame {
     let frame = match frame {
         Frame::Hello(Hello { cluster_id, node, epoch }) => {
             let feature_level = features.level;
@@ -70,7 +85,7 @@ pub(crate) fn to_message(frame: Frame<Arc<[u8]>>, features: Features) -> v1::Fra
         Frame::Batch(batch) => F::Batch(v1::Batch {
             transactions: batch.into_iter().map(|bytes| bytes.to_vec()).collect(),
         }),
-        Frame::Heartbeat(heartbeat) => F::Heartbeat(heartbeat_message(heartbeat)),
+        Frame::Heartbeat(heartbeat) => F::Heartbeat(heartbeat_message(heartbeat, news)),
         Frame::Offer(Snapshot { hash, bytes }) => {
             F::Offer(v1::Snapshot { hash: hash.to_vec(), bytes })
         }
@@ -99,7 +114,7 @@ pub(crate) fn to_message(frame: Frame<Arc<[u8]>>, features: Features) -> v1::Fra
     v1::Frame { frame: Some(frame) }
 }
 
-fn heartbeat_message(heartbeat: Heartbeat) -> v1::Heartbeat {
+fn heartbeat_message(heartbeat: Heartbeat, news: FleetNews) -> v1::Heartbeat {
     let Heartbeat {
         progress,
         silent_ms,
@@ -127,6 +142,8 @@ fn heartbeat_message(heartbeat: Heartbeat) -> v1::Heartbeat {
         probe_ms,
         echo_ms,
         wanted: wanted.map(|nodes| v1::NodeSet { nodes: nodes.iter().map(|id| id.0).collect() }),
+        shared_epoch: news.shared_epoch,
+        pace_ms: news.pace_ms,
     }
 }
 
@@ -216,6 +233,8 @@ fn heartbeat_of(message: v1::Heartbeat) -> Result<Heartbeat, FrameError> {
         echo_ms,
         wanted,
         checkpoints,
+        shared_epoch: _,
+        pace_ms: _,
     } = message;
     let silent_ms = progress.iter().filter_map(|p| Some((NodeId(p.node), p.silent_ms?)));
     let age_ms = progress.iter().filter_map(|p| Some((NodeId(p.node), p.age_ms?)));

@@ -36,9 +36,11 @@ struct Target {
 impl Joining {
     /// The joining nodes that have caught up with the leader.
     pub fn caught_up(&mut self, now: Timestamp, leader: &Node) -> Vec<NodeId> {
-        let status = leader.status(now).into_iter();
-        let joining = status.filter(|status| status.entry.state == NodeState::Joining);
-        let caught_up = joining.filter(|status| {
+        let is_joining =
+            |node| leader.control.node(node).map(|it| it.state) == Some(NodeState::Joining);
+        self.0.retain(|node, _| is_joining(*node));
+        let joining = leader.control.present().filter(|entry| entry.state == NodeState::Joining);
+        let caught_up = joining.map(|entry| leader.status_of(entry, now)).filter(|status| {
             let newest = Target { vector: leader.vector().clone(), taken: now };
             self.has_reached(status.entry.node, &status.visible, newest) && status.connected
         });

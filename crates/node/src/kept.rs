@@ -88,7 +88,7 @@ impl Node {
         let piece = rest.chunks(KEPT_PIECE_BYTES_MAX).next().unwrap_or_default();
         let kept = Kept { of: of.clone(), length, offset, bytes: piece.into() };
         copy.is_sent = offset + kept.bytes.len() as u64 == length;
-        let frame = frame::to_message(Frame::Kept(kept), self.features);
+        let frame = frame::to_message(Frame::Kept(kept), self.features, Default::default());
         Some(Effect::Send { peer: copy.peer, session: copy.session, frame })
     }
 

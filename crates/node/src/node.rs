@@ -401,6 +401,9 @@ impl Node {
                 }
                 self.replication.set_hlc(self.hlc.to_bits());
                 self.replication.set_echoes(self.echoes(now));
+                if let Some(news) = received.news {
+                    self.replication.hear_fleet_news(now.ms(), peer, session, news);
+                }
                 self.replication.frame(now.ms(), peer, session, frame)
             }
             Ok(None) => Vec::new(),
@@ -414,7 +417,7 @@ impl Node {
         effects: Vec<replication::Effect<Transaction>>,
     ) -> Vec<Effect> {
         use replication::Effect as R;
-        let mut out = Vec::with_capacity(effects.len());
+        let (mut out, news) = (Vec::with_capacity(effects.len()), self.replication.fleet_news());
         for effect in effects {
             let effect = match effect {
                 R::Apply { lsn, item: Item { bytes, payload, .. } } => {
@@ -426,7 +429,8 @@ impl Node {
                     Effect::Persist { lsn, bytes }
                 }
                 R::Send { peer, session, frame } => {
-                    Effect::Send { peer, session, frame: frame::to_message(frame, self.features) }
+                    let frame = frame::to_message(frame, self.features, news);
+                    Effect::Send { peer, session, frame }
                 }
                 R::ReadLog { peer, session, from_lsn, max_bytes } => {
                     Effect::ReadLog { peer, session, from_lsn, max_bytes }

@@ -9,7 +9,9 @@ use crate::control::{ControlState, NodeState, Role};
 
 /// A member of `before` that is already pruned appears as removed once, which closes its streams.
 pub(crate) fn roster(control: &ControlState, before: &ControlState) -> Roster {
-    let pruned = before.present().filter(|entry| control.node(entry.node).is_none());
+    let pruned = before
+        .present()
+        .filter(|it| control.node(it.node).is_none() && control.is_removed(it.node));
     let members: BTreeMap<NodeId, Member> = control
         .roster()
         .values()

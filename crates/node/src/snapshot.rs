@@ -7,7 +7,7 @@
 
 use std::sync::Arc;
 
-use crdt::{Slot, Summary};
+use crdt::{NodeId, Slot, Summary, VersionVector, dominates};
 use identity::{Identity, UnstableSnapshot};
 use model::Timestamp;
 use replication::Snapshot;
@@ -16,7 +16,7 @@ use wire::{
     transaction::{Meta, Transaction},
 };
 
-use crate::{ControlState, Effect, Node};
+use crate::{ControlState, Effect, Node, Role};
 
 /// Records of the log that are let go of at a time.
 const TRIM_RECORDS_MAX: u64 = 4096;
@@ -43,11 +43,14 @@ impl Node {
         hash: [u8; 32],
         other: Identity,
     ) -> (Option<Effect>, Vec<replication::Effect<Transaction>>) {
+        if let Some(why) = self.objection_to(&other) {
+            return (None, self.replication.snapshot_failed(now.ms(), hash, why));
+        }
         self.checkpoints.rewind = crdt::Rewind::default();
         let lsn = self.replication.join(now.ms(), hash, other.state().vector());
         let persist = lsn.map(|lsn| {
             self.thaw();
-            if self.identity.state().vector().is_empty() {
+            if self.is_replaced_by(other.state().vector()) {
                 self.identity = other.in_place_of(&self.identity);
                 let names = Arc::clone(self.control.names());
                 self.conflicts.extend(self.identity.set_names(names));
@@ -60,6 +63,32 @@ impl Node {
             Effect::Persist { lsn, bytes: encode_join(&hash) }
         });
         (persist, self.replication.after_join(now.ms()))
+    }
+
+    /// Whether a snapshot takes the place of the state. No barrier waits for a replica, so the
+    /// replica may hold records of transactions that the snapshot has settled.
+    pub(crate) fn is_replaced_by(&self, snapshot: &VersionVector) -> bool {
+        let own = self.identity.state().vector();
+        own.is_empty() || self.role == Role::Replica && dominates(snapshot, own)
+    }
+
+    /// Returns the reason that a replica could revive an item which the snapshot has collected.
+    fn objection_to(&self, snapshot: &Identity) -> Option<&'static str> {
+        let (state, barrier) = (snapshot.state(), self.control.barrier());
+        let is_lost = |(origin, seq): (&NodeId, &u64)| {
+            let known = state.vector().get(origin).max(barrier.cut.get(origin));
+            self.control.is_removed(*origin) && *seq > known
+        };
+        if self.role == Role::Writer || state.collected() == 0 {
+            None
+        } else if state.collected() > barrier.number {
+            // The replica may still accept transactions from a writer that this barrier omits.
+            Some("its snapshot is newer than this replica's control state")
+        } else if self.vector().dots.iter().any(is_lost) {
+            Some("its snapshot lacks transactions of a removed writer that this replica has")
+        } else {
+            None
+        }
     }
 
     /// What is kept on the disk changed, or may: offers the newest snapshot to who needs one, and

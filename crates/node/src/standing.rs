@@ -75,7 +75,7 @@ impl Node {
     }
 
     pub(crate) fn leave(&mut self, epoch: u64) -> Vec<Effect> {
-        if epoch >= self.control.epoch() {
+        if epoch >= self.control.shared_epoch() {
             self.leaving = self.leaving.max(Some(epoch));
         }
         Vec::new()

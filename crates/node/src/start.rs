@@ -89,7 +89,12 @@ impl Node {
         } else {
             let Restored { state, doubts, newest: _ } = load()?;
             self.replication.replay_join(state.vector());
-            self.identity.join(state, doubts).map_err(ReplayError::Kept)?;
+            if self.is_replaced_by(state.vector()) {
+                let other = Identity::restore(state, doubts).map_err(ReplayError::Kept)?;
+                self.identity = other.in_place_of(&self.identity);
+            } else {
+                self.identity.join(state, doubts).map_err(ReplayError::Kept)?;
+            }
             self.record_merge(self.applied_lsn());
         }
         self.joins.push((self.applied_lsn(), hash));

@@ -6,9 +6,9 @@ use std::collections::BTreeSet;
 
 use crdt::{NodeId, VersionVector};
 use model::{AccountId, Timestamp, UniqueId};
-use replication::{DigestState, Obstacle, Scope};
+use replication::{DigestState, Obstacle, SILENCE_MS_MAX, Scope};
 
-use crate::{Node, Role, control::RosterEntry};
+use crate::{Node, NodeState, Role, control::RosterEntry};
 
 /// Who lacks so many transactions that a member has is catching up.
 const CATCHING_UP_FROM: u64 = 1_000;
@@ -41,7 +41,7 @@ impl Node {
 
     /// Whether it lacks a thousand transactions or more that one writer has.
     pub fn is_catching_up(&self, now: Timestamp) -> bool {
-        self.status(now).iter().any(|member| {
+        self.writers_status(now).iter().any(|member| {
             self.is_writer(member.entry.node)
                 && crdt::lag(&member.durable, self.vector()) >= CATCHING_UP_FROM
         })
@@ -57,22 +57,63 @@ impl Node {
         self.replication.is_surveyed(since.ms())
     }
 
+    /// Whether this node knows all current replicas. A replica learns them only on request.
+    pub fn knows_fleet(&self) -> bool {
+        self.replication.knows_fleet()
+    }
+
+    /// Whether a wait or a survey at this node has recently needed the other replicas.
+    pub fn wants_fleet(&self, now: Timestamp) -> bool {
+        self.replication.wants_fleet(now.ms())
+    }
+
+    /// Returns the least time between a replica's idle heartbeats, which grows with the fleet.
+    pub fn fleet_pace_ms(&self) -> u64 {
+        self.replication.fleet_news().pace_ms
+    }
+
+    /// Returns the number of replicas that fetch a snapshot from this node, and that wait to do so.
+    pub fn snapshot_transfers(&self) -> (usize, usize) {
+        self.replication.snapshot_transfers()
+    }
+
     /// Returns all current and removed members, by id. A replica's view of other replicas is
     /// current only after a survey.
     pub fn status(&self, now: Timestamp) -> Vec<NodeStatus> {
-        let status = |entry: &RosterEntry| {
-            let peer = self.replication.peer_status(entry.node);
-            NodeStatus {
-                entry: entry.clone(),
-                connected: peer.connected,
-                lag: crdt::lag(self.replication.durable(), &peer.progress.visible),
-                visible: peer.progress.visible,
-                durable: peer.progress.durable,
-                heard_ms: self.heard_ms(entry.node, now),
-                digest: peer.digest,
+        self.control.roster().values().map(|entry| self.status_of(entry, now)).collect()
+    }
+
+    /// As [`Self::status`], without the replicas.
+    pub fn writers_status(&self, now: Timestamp) -> Vec<NodeStatus> {
+        let writers = self.control.roster().values().filter(|entry| entry.role == Role::Writer);
+        writers.map(|entry| self.status_of(entry, now)).collect()
+    }
+
+    /// Whether a member needs attention: it is joining, silent, several seconds behind, or has
+    /// different data.
+    pub fn is_lagging(&self, status: &NodeStatus) -> bool {
+        match status.entry.state {
+            NodeState::Removed => false,
+            NodeState::Joining => true,
+            NodeState::Active => {
+                status.heard_ms > SILENCE_MS_MAX
+                    || status.digest == DigestState::Different
+                    || self.replication.lags(status.entry.node)
             }
-        };
-        self.control.roster().values().map(status).collect()
+        }
+    }
+
+    pub(crate) fn status_of(&self, entry: &RosterEntry, now: Timestamp) -> NodeStatus {
+        let peer = self.replication.peer_status(entry.node);
+        NodeStatus {
+            entry: entry.clone(),
+            connected: peer.connected,
+            lag: crdt::lag(self.replication.durable(), &peer.progress.visible),
+            visible: peer.progress.visible,
+            durable: peer.progress.durable,
+            heard_ms: self.heard_ms(entry.node, now),
+            digest: peer.digest,
+        }
     }
 
     /// Returns the other writers to which this node has a stream.
@@ -104,7 +145,7 @@ impl Node {
             let peer = self.replication.peer_status(entry.node);
             let told = own.is_empty() || !peer.progress.durable.is_empty();
             // By a newer roster it may have what is of a writer that this node does not know.
-            let known = peer.progress.epoch <= self.control.epoch();
+            let known = peer.progress.epoch <= self.replication.roster().epoch;
             peer.connected && told && known && crdt::dominates(own, &peer.progress.durable)
         })
     }

@@ -173,13 +173,11 @@ impl<P> Replication<P> {
 
     pub(crate) fn fetch(&mut self, peer: NodeId, fetch: Fetch) {
         let Some(stream) = self.streams.get_mut(&peer) else { return };
-        let Fetch { hash, offset, length } = fetch;
-        if stream.fetches >= FETCHES_MAX || length > FETCH_BYTES {
+        if stream.fetches >= FETCHES_MAX || fetch.length > FETCH_BYTES {
             return self.refuse_peer(peer, "its snapshot requests exceed the limit");
         }
         stream.fetches += 1;
-        let session = stream.session;
-        self.out.push(Effect::ReadSnapshot { peer, session, hash, offset, length });
+        self.request_piece(peer, fetch);
     }
 
     /// The answer to [`Effect::ReadSnapshot`]; without bytes if the snapshot is not kept.
@@ -309,6 +307,7 @@ impl<P> Replication<P> {
     /// A stream is gone, and with it what its peer offered.
     pub(crate) fn stop_fetching_from(&mut self, peer: NodeId) {
         self.bootstrap.offers.remove(&peer);
+        self.end_transfer(peer);
         let ended = self.bootstrap.fetching.take_if(|it| it.peer == peer && !it.finishing);
         if ended.is_some_and(|it| self.now_ms.saturating_sub(it.piece_ms) > 2 * PIECE_SLOW_MS) {
             self.bootstrap.link_bytes = WINDOW_BYTES_MIN as u64;

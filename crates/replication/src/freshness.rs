@@ -14,8 +14,8 @@ use crdt::{VersionVector, dominates};
 
 use crate::{NodeId, Progress, Replication};
 
-/// The longest time between probes. It is below the idle interval, so probes and their replies
-/// replace the idle heartbeats.
+/// The longest time between probes, outside a large fleet. It is below the idle interval, so probes
+/// and their replies replace the idle heartbeats.
 const PROBE_MS_MAX: u64 = 180;
 /// The most replies per writer that wait for their transactions to arrive.
 const PENDING_MAX: usize = 64;
@@ -24,6 +24,7 @@ const PENDING_MAX: usize = 64;
 pub(crate) struct Freshness {
     /// The time of the newest probe; 0 for none.
     pub(crate) probe_ms: u64,
+    /// The longest time between probes that the bound permits.
     every_ms: Option<u64>,
     pending: BTreeMap<NodeId, VecDeque<(Proof, VersionVector)>>,
     proven: BTreeMap<NodeId, Proof>,
@@ -67,16 +68,10 @@ pub struct Proof {
     pub epoch: u64,
 }
 
-impl Freshness {
-    pub(crate) fn due_ms(&self) -> Option<u64> {
-        self.every_ms.map(|every_ms| self.probe_ms.saturating_add(every_ms))
-    }
-}
-
 impl<P> Replication<P> {
     /// Probes often enough to prove this bound; `None` stops the probes.
     pub fn set_freshness_bound(&mut self, bound_ms: Option<u64>) {
-        self.freshness.every_ms = bound_ms.map(|bound_ms| (bound_ms / 4).clamp(1, PROBE_MS_MAX));
+        self.freshness.every_ms = bound_ms.map(|bound_ms| (bound_ms / 4).max(1));
         // Without probes, nothing would end the endless proof of a writer that was alone.
         self.freshness.by_majority.take_if(|_| bound_ms.is_none());
     }
@@ -112,6 +107,12 @@ impl<P> Replication<P> {
             Echoes::Writers => self.roster.is_origin(peer),
             Echoes::None => false,
         }
+    }
+
+    pub(crate) fn probe_due_ms(&self) -> Option<u64> {
+        let every_ms = self.freshness.every_ms?;
+        let pace_ms = if self.is_replica(self.me) { self.fleet.pace_ms } else { 0 };
+        Some(self.freshness.probe_ms.saturating_add(every_ms.min(PROBE_MS_MAX.max(pace_ms))))
     }
 
     pub(crate) fn probe(&mut self) {

@@ -221,7 +221,7 @@ impl<P> Replication<P> {
     /// A batch has just been sent to a peer.
     fn send_heartbeat_along(&mut self, peer: NodeId) {
         let Some(stream) = self.streams.get(&peer) else { return };
-        if stream.beat_ms.saturating_add(HEARTBEAT_ALONG_MS) <= self.now_ms {
+        if stream.beat_ms.saturating_add(stream.paced_ms(HEARTBEAT_ALONG_MS)) <= self.now_ms {
             self.send_heartbeat(peer);
         }
     }
@@ -242,8 +242,13 @@ impl<P> Replication<P> {
         let (is_open, is_replica) = (self.is_open(peer), self.is_replica(peer));
         let probe_ms = if is_open { self.probe_for(peer) } else { 0 };
         let (relayed, wanted) = (self.relayed_to(peer), Some(self.wanted_from(peer)));
+        let is_in_fleet = self.is_in_fleet(peer);
         let Some(stream) = self.streams.get_mut(&peer) else { return };
         (stream.beat_ms, stream.has_answered) = (self.now_ms, false);
+        if is_in_fleet {
+            // The replica's own probes measure its age, so a busy writer need not be faster.
+            (stream.pace_ms, stream.is_slowed) = (self.fleet.pace_ms, true);
+        }
         let taken_in = stream.taken_in_ms.take().is_some();
         let is_news = std::mem::take(&mut stream.dirty) || taken_in;
         self.index.update(peer, stream);

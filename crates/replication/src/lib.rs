@@ -24,12 +24,14 @@ mod agreement;
 mod bootstrap;
 mod cut_off;
 mod early;
+mod fleet;
 mod fork;
 mod frame;
 mod freshness;
 mod gap;
 mod heartbeat;
 mod kept;
+mod lagging;
 mod lease;
 mod log;
 mod quiet;
@@ -44,6 +46,7 @@ mod settled;
 mod stability;
 mod stream;
 mod stream_index;
+mod transfers;
 mod trust;
 mod wait;
 mod window;
@@ -53,6 +56,7 @@ pub use agreement::DigestState;
 pub use bootstrap::{FETCH_BYTES, FETCHES_AHEAD_MAX, FETCHES_MAX};
 pub use crdt::NodeId;
 pub use early::{EARLY_BYTES_MAX, EARLY_ITEMS_MAX};
+pub use fleet::FleetNews;
 pub use frame::{
     AskKept, Compare, Digest, Fetch, Frame, Heartbeat, Hello, Item, Kept, Part, Piece, Progress,
     Snapshot, Subscribe,

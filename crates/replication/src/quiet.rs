@@ -2,12 +2,12 @@
 //!
 //! A quiet node sends fewer heartbeats, and the caller may pause its own periodic work.
 //!
-//! **Invariants.** A quiet node detects no failure later than a busy one. A late peer ends the
+//! **Invariants.** A quiet node detects no failure later than a busy one. A late writer ends the
 //! quiet long before its silence closes the stream. Freshness probes keep their own pace.
 //!
 //! **Must not know:** the work that the caller pauses.
 
-use crate::{Effect, Frame, Replication, SILENCE_MS_MAX};
+use crate::{Effect, Frame, NodeId, Replication, SILENCE_MS_MAX, stream::Stream};
 
 /// The time between a quiet node's heartbeats.
 pub(crate) const HEARTBEAT_QUIET_MS: u64 = 500;
@@ -48,11 +48,14 @@ impl<P> Replication<P> {
     /// Keeps a node busy while it has work that ticks advance, and slows a quiet node's heartbeats.
     pub(crate) fn check_quiet(&mut self) {
         let now_ms = self.now_ms;
-        let is_late = |heard_ms| now_ms.saturating_sub(heard_ms) > LATE_AFTER_MS;
+        let is_late = |(peer, stream): (&NodeId, &Stream)| {
+            now_ms.saturating_sub(stream.heard_ms) > LATE_AFTER_MS.max(2 * stream.pace_ms)
+                && !self.is_in_fleet(*peer)
+        };
         if self.gaps.any()
             || self.is_outvoted()
             || !self.waits.is_empty()
-            || self.streams.values().any(|stream| is_late(stream.heard_ms))
+            || self.streams.iter().any(is_late)
         {
             self.note_activity(now_ms);
         } else if self.is_quiet(now_ms) && !self.activity.has_slowed {
@@ -62,7 +65,13 @@ impl<P> Replication<P> {
 
     fn set_pace(&mut self, now_ms: u64) {
         self.activity.has_slowed = self.is_quiet(now_ms);
-        for (peer, stream) in &mut self.streams {
+        let peers = if self.has_fleet() {
+            self.origins.clone()
+        } else {
+            self.streams.keys().copied().collect()
+        };
+        for peer in &peers {
+            let Some(stream) = self.streams.get_mut(peer) else { continue };
             stream.is_slowed = self.activity.has_slowed;
             self.index.update(*peer, stream);
         }

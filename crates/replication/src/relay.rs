@@ -19,6 +19,7 @@ impl<P> Replication<P> {
     pub fn survey(&mut self, now_ms: u64) -> Vec<Effect<P>> {
         self.now_ms = now_ms;
         self.survey_until_ms = now_ms.saturating_add(SURVEY_MS);
+        self.want_fleet();
         self.probe();
         self.take()
     }
@@ -27,7 +28,10 @@ impl<P> Replication<P> {
     pub fn is_surveyed(&self, since_ms: u64) -> bool {
         let mut streams = self.origins.iter().filter_map(|writer| self.streams.get(writer));
         self.survey_until_ms >= since_ms.saturating_add(SURVEY_MS)
-            && streams.all(|stream| stream.wanted.is_none() || stream.echo_ms >= since_ms)
+            && streams.all(|stream| {
+                let asked_ms = since_ms.max(self.fleet.listed_ms);
+                self.knows_fleet() && (stream.wanted.is_none() || stream.echo_ms >= asked_ms)
+            })
     }
 
     /// Whether this node follows the progress of `node` at all times.

@@ -17,9 +17,11 @@ use crate::{
     agreement::{Digests, Kind},
     bootstrap::Bootstrap,
     early::Early,
+    fleet::Fleet,
     freshness::Freshness,
     gap::Gaps,
     kept::Keeping,
+    lagging::Marks,
     lease::{Leases, Renewals},
     log::Log,
     quiet::Activity,
@@ -27,6 +29,7 @@ use crate::{
     settled::Settled,
     stream::{Link, Stream},
     stream_index::StreamIndex,
+    transfers::Transfers,
     wait::Waits,
 };
 
@@ -40,6 +43,7 @@ pub struct Replication<P> {
     pub(crate) roster: Roster,
     /// The roster's current and removed writers.
     pub(crate) origins: Vec<NodeId>,
+    pub(crate) fleet: Fleet,
     pub(crate) freshness: Freshness,
     pub(crate) ages: Ages,
     pub(crate) leases: Leases,
@@ -61,11 +65,13 @@ pub struct Replication<P> {
     pub(crate) links: BTreeMap<NodeId, Link>,
     /// What the others are known to have; this node's own is told by the log.
     pub(crate) progress: BTreeMap<NodeId, Progress>,
+    pub(crate) marks: Marks,
     pub(crate) digests: Digests,
     pub(crate) repair: Repair,
     pub(crate) keeping: Keeping,
     pub(crate) gaps: Gaps,
     pub(crate) bootstrap: Bootstrap,
+    pub(crate) transfers: Transfers,
     pub(crate) waits: Waits,
     /// The newest one: what is agreed to be at every member.
     pub(crate) barrier: Barrier,
@@ -267,6 +273,7 @@ impl<P> Replication<P> {
             cluster_id,
             roster: Roster::default(),
             origins: Vec::new(),
+            fleet: Fleet::default(),
             freshness: Freshness::default(),
             ages: Ages::default(),
             leases: Leases::default(),
@@ -283,11 +290,13 @@ impl<P> Replication<P> {
             activity: Activity::default(),
             links: BTreeMap::new(),
             progress: BTreeMap::new(),
+            marks: Marks::default(),
             digests: Digests::default(),
             repair: Repair::default(),
             keeping: Keeping::default(),
             gaps: Gaps::default(),
             bootstrap: Bootstrap::default(),
+            transfers: Transfers::default(),
             waits: Waits::default(),
             barrier: Barrier::default(),
             settled: Settled::default(),
@@ -360,32 +369,6 @@ impl<P> Replication<P> {
         self.log.started(last_lsn).map_err(order)
     }
 
-    /// The newest roster.
-    pub fn set_roster(&mut self, now_ms: u64, roster: Roster) -> Vec<Effect<P>> {
-        self.now_ms = now_ms;
-        if self.roster != roster {
-            let nodes = roster.members.keys().copied();
-            self.origins = nodes.filter(|node| roster.is_origin(*node)).collect();
-            for pruned in self.roster.members.keys().filter(|id| !roster.members.contains_key(id)) {
-                self.progress.remove(pruned);
-                self.links.remove(pruned);
-            }
-            self.roster = roster;
-            self.confirm_freshness();
-            self.confirm_ages();
-            self.roster_changed();
-            self.keep_voters();
-            self.count_votes();
-            self.check_waits();
-        }
-        self.take()
-    }
-
-    /// Returns the roster of the last [`Self::set_roster`].
-    pub fn roster(&self) -> &Roster {
-        &self.roster
-    }
-
     /// The newest barrier of the control plane.
     pub fn set_barrier(&mut self, now_ms: u64, barrier: &Barrier) -> Vec<Effect<P>> {
         self.now_ms = now_ms;
@@ -426,7 +409,11 @@ impl<P> Replication<P> {
         if self.log.persisted(lsn) {
             self.confirm_freshness();
             self.confirm_ages();
-            self.pump_all();
+            if self.gathers_for_replicas() {
+                self.origins.clone().into_iter().for_each(|writer| self.pump(writer));
+            } else {
+                self.pump_all();
+            }
             self.own_progress_changed();
             self.check_waits_for(&[self.me]);
         }
@@ -440,7 +427,7 @@ impl<P> Replication<P> {
         if now_ms.abs_diff(self.swept_ms) >= self.streams.len() as u64 / STREAMS_SWEPT_PER_MS {
             self.sweep();
         }
-        if self.freshness.due_ms().is_some_and(|due_ms| due_ms <= now_ms) {
+        if self.probe_due_ms().is_some_and(|due_ms| due_ms <= now_ms) {
             self.probe();
         }
         self.send_due_heartbeats();
@@ -455,6 +442,9 @@ impl<P> Replication<P> {
         for stream in self.streams.values_mut() {
             stream.sender.retry_read();
         }
+        self.renew_marks();
+        self.set_fleet_pace();
+        self.pass_turns();
         self.fetch_on();
         self.repair_on();
         self.pump_all();
@@ -465,7 +455,7 @@ impl<P> Replication<P> {
     pub fn next_wakeup_ms(&self) -> Option<u64> {
         let beat_ms = self.index.first_due_ms();
         debug_assert_eq!(beat_ms, self.streams.values().map(Stream::due_ms).min());
-        [beat_ms, self.waits.first_due_ms(), self.freshness.due_ms()].into_iter().flatten().min()
+        [beat_ms, self.waits.first_due_ms(), self.probe_due_ms()].into_iter().flatten().min()
     }
 
     /// The hybrid logical clock that heartbeats carry, as bits.

@@ -1,13 +1,13 @@
-//! Who takes part, as far as replication needs to know.
+//! The members, as far as replication needs to know them, and the step to a new roster.
 //!
 //! **Invariants.** A writer that was removed stays listed as removed: its transactions still arrive
 //! by relay and are still authentic, its streams are refused.
 //!
 //! **Must not know:** addresses, certificates, how the roster came to be.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use crate::NodeId;
+use crate::{Effect, NodeId, Replication};
 
 /// The members by id, at an epoch.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -66,5 +66,59 @@ impl Roster {
     /// Whether the node is or was a writer, so that a transaction may name it as its origin.
     pub fn is_origin(&self, node: NodeId) -> bool {
         self.members.get(&node).is_some_and(|member| member.role == Role::Writer)
+    }
+}
+
+impl<P> Replication<P> {
+    /// Takes the newest roster.
+    pub fn set_roster(&mut self, now_ms: u64, mut roster: Roster) -> Vec<Effect<P>> {
+        self.now_ms = now_ms;
+        let knew_fleet = self.knows_fleet();
+        let concerns_all = self.renew_fleet(roster.epoch);
+        if self.has_fleet() {
+            // A replica may have skipped beyond this roster.
+            roster.epoch = roster.epoch.max(self.roster.epoch);
+        }
+        if self.roster != roster {
+            self.change_roster(roster, concerns_all);
+        }
+        if !knew_fleet && self.knows_fleet() && self.wants_fleet(now_ms) {
+            // The heartbeats ask for the progress of the replicas that are listed now.
+            self.probe();
+            self.check_waits();
+        }
+        self.take()
+    }
+
+    /// Returns the roster of the last [`Self::set_roster`].
+    pub fn roster(&self) -> &Roster {
+        &self.roster
+    }
+
+    fn change_roster(&mut self, roster: Roster, concerns_all: bool) {
+        let before = std::mem::replace(&mut self.roster, roster);
+        let members = &self.roster.members;
+        self.origins = members.keys().copied().filter(|it| self.roster.is_origin(*it)).collect();
+        for pruned in before.members.keys().filter(|id| !members.contains_key(id)) {
+            self.progress.remove(pruned);
+            self.links.remove(pruned);
+            self.settled.forget(*pruned);
+        }
+        // A replica greets its writers only for a new member, and a writer greets a replica only
+        // for a change that concerns it.
+        let is_told = |peer: &&NodeId| match (concerns_all, self.is_replica(self.me)) {
+            (true, _) => true,
+            (false, true) => before.members != *members,
+            (false, false) => {
+                !self.is_replica(**peer) || before.members.get(peer) != members.get(peer)
+            }
+        };
+        let told: BTreeSet<NodeId> = self.streams.keys().filter(is_told).copied().collect();
+        self.confirm_freshness();
+        self.confirm_ages();
+        self.roster_changed(&told);
+        self.keep_voters();
+        self.count_votes();
+        self.check_waits();
     }
 }

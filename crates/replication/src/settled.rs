@@ -41,6 +41,10 @@ impl Settled {
         }
     }
 
+    pub(crate) fn forget(&mut self, node: NodeId) {
+        self.0.remove(&node);
+    }
+
     /// What nothing concurrent can come to at a node.
     pub(crate) fn at(&self, node: NodeId) -> Option<&VersionVector> {
         self.0.get(&node).map(|settling| &settling.reached.stable)

@@ -1,8 +1,8 @@
-//! What every member has, for the control plane to agree on.
+//! The transactions that every writer has, for the control plane to agree on.
 //!
-//! **Invariants.** Each member's word counts only if it was given under this node's roster: a
-//! member that has heard of a removal takes nothing more from who was removed, and one that has not
-//! heard of it may.
+//! **Invariants.** A report counts only if its node knew this node's writers: a node that has not
+//! heard of a removal may still accept the removed writer's transactions. Replicas count only while
+//! they may be of a release that cannot return after a barrier.
 //!
 //! **Must not know:** what is done with what is stable.
 
@@ -22,13 +22,14 @@ pub struct Stability {
 }
 
 impl<P> Replication<P> {
-    /// What all members have; `None` while some member has not spoken under this node's roster.
+    /// Returns `None` while the report of a node that counts is from before the last change of the
+    /// writers.
     pub fn stability(&self) -> Option<Stability> {
         let epoch = self.roster.epoch;
         let (mut durable, mut cut) = (Vec::new(), VersionVector::new());
-        for (node, _) in self.roster.present() {
+        for (node, _) in self.roster.present().filter(|(node, _)| !self.is_in_fleet(*node)) {
             let progress = self.progress_of(node);
-            if progress.epoch < epoch {
+            if progress.epoch < self.shared_epoch() {
                 return None;
             }
             // A replica could name transactions that never arrive, and so block every collection.

@@ -41,6 +41,8 @@ pub(crate) struct Stream {
     pub(crate) beat_ms: u64,
     /// Whether idle heartbeats have the pace of a quiet node.
     pub(crate) is_slowed: bool,
+    /// The pace of a large fleet, on a stream between a replica and a writer.
+    pub(crate) pace_ms: u64,
     /// Whether the link is so slow that every heartbeat has that pace.
     pub(crate) is_congested: bool,
     /// Whether the last heartbeat answered a probe.
@@ -91,12 +93,21 @@ impl Stream {
         std::mem::replace(&mut self.was_batch_slow, is_slow) && is_slow
     }
 
+    /// Returns the least time between two heartbeats with news, which grows with the fleet.
+    pub(crate) fn paced_ms(&self, least_ms: u64) -> u64 {
+        least_ms.max(self.pace_ms / 3)
+    }
+
     /// When a heartbeat is due.
     pub(crate) fn due_ms(&self) -> u64 {
         let news_ms = if self.dirty { Some(self.beat_ms) } else { self.taken_in_ms };
-        let coalesce_ms =
-            if self.is_awaited { HEARTBEAT_AWAITED_MS } else { HEARTBEAT_COALESCE_MS };
+        let coalesce_ms = if self.is_awaited {
+            HEARTBEAT_AWAITED_MS
+        } else {
+            self.paced_ms(HEARTBEAT_COALESCE_MS)
+        };
         let idle_ms = if self.is_slowed { HEARTBEAT_QUIET_MS } else { HEARTBEAT_IDLE_MS };
+        let idle_ms = idle_ms.max(self.pace_ms);
         let (since_ms, after) = match news_ms {
             _ if self.is_congested => (self.beat_ms, HEARTBEAT_QUIET_MS),
             Some(news_ms) => (news_ms.max(self.beat_ms), coalesce_ms),
@@ -149,7 +160,8 @@ impl<P> Replication<P> {
             dirty: true,
             taken_in_ms: None,
             beat_ms: now_ms,
-            is_slowed: false,
+            is_slowed: self.is_in_fleet(peer),
+            pace_ms: 0,
             is_congested: false,
             has_answered: false,
             indexed_ms: None,
@@ -395,7 +407,8 @@ impl<P> Replication<P> {
         self.send(peer, Frame::Subscribe(subscribe));
     }
 
-    pub(crate) fn roster_changed(&mut self) {
+    /// Closes the streams of removed nodes, and greets the peers in `told` again.
+    pub(crate) fn roster_changed(&mut self, told: &BTreeSet<NodeId>) {
         let gone = self.streams.iter().filter(|(peer, stream)| {
             let ahead = stream.epoch.is_none_or(|epoch| epoch > self.roster.epoch);
             let removed = self.roster.members.contains_key(peer);
@@ -407,17 +420,17 @@ impl<P> Replication<P> {
         // Of a removed node nothing comes any more but what a member has applied.
         let roster = &self.roster;
         self.early.keep_of(|origin| !roster.members.contains_key(&origin) || roster.has(origin));
-        self.streams.values_mut().for_each(|stream| stream.is_newcomer = None);
         // Before anything of a new member is relayed, the peer learns that this node's roster is
         // newer.
-        for peer in self.streams.keys().copied().collect::<Vec<_>>() {
+        for peer in told.iter().copied() {
+            self.streams.entry(peer).and_modify(|stream| stream.is_newcomer = None);
             self.send_hello(peer);
             if self.streams.get(&peer).is_some_and(|stream| stream.dropped) {
                 self.resubscribe(peer);
             }
         }
         self.resubscribe_where_changed();
-        self.pump_all();
+        told.iter().for_each(|peer| self.pump(*peer));
     }
 
     pub(crate) fn pump_all(&mut self) {

@@ -59,7 +59,7 @@ impl<P> Replication<P> {
             // A report from before the roster changed here omits the origins that were unknown.
             self.streams.get(writer).is_some_and(|stream| stream.is_newcomer.is_some())
                 && self.progress.get(writer).is_some_and(|progress| {
-                    progress.epoch == self.roster.epoch
+                    (self.shared_epoch()..=self.roster.epoch).contains(&progress.epoch)
                         && progress.received.get(removed) < vector.get(removed)
                 })
         };

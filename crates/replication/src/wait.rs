@@ -209,6 +209,7 @@ impl<P> Replication<P> {
         self.waits.0.insert(ticket, wait);
         self.check_wait(ticket);
         if !self.waits.is_empty() {
+            self.pump_all();
             self.hurry_peers();
         }
         self.take()
@@ -295,6 +296,9 @@ impl<P> Replication<P> {
     }
 
     fn check_wait(&mut self, ticket: u64) {
+        if self.waits.0.get(&ticket).is_some_and(|wait| self.needs_fleet(&wait.request)) {
+            self.want_fleet();
+        }
         self.settle(ticket);
         let timed = self.waits.0.get(&ticket).filter(|_| self.can_fence());
         let fencing = timed.map(|wait| self.fencing_for(wait.fencing, &wait.request));
@@ -339,7 +343,7 @@ impl<P> Replication<P> {
     /// Settles whom a wait is about, unless somebody has told of a newer roster than this node's: a
     /// member that this node does not know yet must not be left out.
     fn settle(&mut self, ticket: u64) {
-        if self.newer_roster().is_some() {
+        if !self.waits.0.get(&ticket).is_some_and(|wait| self.knows_members(&wait.request)) {
             return;
         }
         let (roster, waits) = (&self.roster, &mut self.waits.0);
@@ -362,11 +366,16 @@ impl<P> Replication<P> {
         }
     }
 
+    /// Whether the roster is the newest known one, and lists all nodes that a wait may need.
+    fn knows_members(&self, request: &WaitRequest) -> bool {
+        self.newer_roster().is_none() && (self.knows_fleet() || !self.needs_fleet(request))
+    }
+
     /// Why a scope names a region or a node that is not there, if this node can tell: it has a
     /// roster, and has heard of no newer one.
     pub fn nobody_in(&self, scope: &Scope) -> Option<String> {
         let names = matches!(scope, Scope::Region(_) | Scope::Nodes(_));
-        let knows = self.roster.has(self.me) && self.newer_roster().is_none();
+        let knows = self.roster.has(self.me) && self.newer_roster().is_none() && self.knows_fleet();
         scope.nobody(&self.roster).filter(|_| names && knows)
     }
 
@@ -374,24 +383,28 @@ impl<P> Replication<P> {
     /// not count, because one false report would block every wait.
     pub fn newer_roster(&self) -> Option<(NodeId, u64)> {
         let greeted = self.streams.iter().filter_map(|(peer, stream)| Some((*peer, stream.epoch?)));
-        let present = self.progress.iter().filter(|(node, _)| self.roster.has(**node));
-        let relayed = present.map(|(node, progress)| (*node, progress.epoch));
-        let told = greeted.chain(relayed).filter(|(node, _)| !self.is_replica(*node));
-        told.filter(|(_, epoch)| *epoch > self.roster.epoch).max_by_key(|(_, epoch)| *epoch)
+        let writers = self.origins.iter().filter(|node| self.roster.has(**node));
+        let relayed = writers.filter_map(|node| Some((*node, self.progress.get(node)?.epoch)));
+        let newer = greeted.chain(relayed).filter(|(_, epoch)| *epoch > self.roster.epoch);
+        newer.filter(|(node, _)| !self.is_replica(*node)).max_by_key(|(_, epoch)| *epoch)
     }
 
     fn standing(&self, wait: &Wait) -> Standing {
         let request = &wait.request;
         let (first, newest) = match &wait.settled {
             Some(Settled::Never(reason)) => return Standing::Never(reason.clone()),
-            Some(Settled::Groups { first, newest, .. }) if self.newer_roster().is_none() => {
+            Some(Settled::Groups { first, newest, .. }) if self.knows_members(request) => {
                 (first, newest)
             }
             Some(Settled::Groups { .. }) | None => return self.unsettled(request),
         };
         let departing = self.departing(request);
         let departing = Group { needed: departing.len(), nodes: departing };
-        let groups = || first.iter().chain(newest).chain([&departing]);
+        // No barrier waits for the replicas, and a stable change is on the disk of every member.
+        let members = self.roster.present().take_while(|_| request.stage == Stage::Stable);
+        let fleet: Vec<_> = members.map(|it| it.0).filter(|it| self.is_in_fleet(*it)).collect();
+        let fleet = Group { needed: fleet.len(), nodes: fleet };
+        let groups = || first.iter().chain(newest).chain([&departing, &fleet]);
         let everybody: BTreeSet<NodeId> =
             groups().flat_map(|group| group.nodes.iter().copied()).collect();
         let nodes: Vec<_> = everybody.iter().map(|node| self.node_wait(*node, request)).collect();
@@ -437,7 +450,8 @@ impl<P> Replication<P> {
         let known: BTreeSet<NodeId> = groups.into_iter().flat_map(|group| group.nodes).collect();
         let known = known.into_iter().filter(|node| *node != self.me);
         let mut nodes: Vec<_> = known.map(|node| self.node_wait(node, request)).collect();
-        let why = self.newer_roster().map_or_else(String::new, |(peer, epoch)| {
+        let unlisted = || "no writer has sent it the list of the other replicas".to_owned();
+        let why = self.newer_roster().map_or_else(unlisted, |(peer, epoch)| {
             format!(
                 "its roster, of epoch {}, is older than node {peer}'s, of epoch {epoch}",
                 self.roster.epoch

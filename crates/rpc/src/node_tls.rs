@@ -27,6 +27,7 @@ use tokio::{
     time::timeout,
 };
 use tokio_rustls::{TlsAcceptor, TlsConnector, client, server};
+use tonic::transport::{Channel, Endpoint};
 use tower::{BoxError, ServiceExt as _, service_fn, util::BoxService};
 
 use self::links::Link;
@@ -139,6 +140,29 @@ impl NodeTls {
     {
         let handshake = self.current().acceptor.accept(stream);
         timeout(HANDSHAKE_TIMEOUT, handshake).await?
+    }
+
+    /// Returns a channel over an open connection, once the server has proved `name`. The channel
+    /// does not connect again.
+    ///
+    /// # Errors
+    /// When the handshake fails or takes longer than [`HANDSHAKE_TIMEOUT`].
+    pub async fn connect_over<S>(
+        &self,
+        stream: S,
+        name: &crate::tls::ServerName,
+    ) -> Result<Channel, BoxError>
+    where
+        S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
+    {
+        let handshake =
+            self.current().connector.connect(ServerName::try_from(name.text())?, stream);
+        let mut stream = Some(TokioIo::new(timeout(HANDSHAKE_TIMEOUT, handshake).await??));
+        let once =
+            service_fn(move |_| std::future::ready(stream.take().ok_or("the tunnel has ended")));
+        let endpoint =
+            Endpoint::from_static("http://tunnel").origin(Uri::from_static("https://tunnel"));
+        Ok(endpoint.connect_with_connector(once).await?)
     }
 
     /// Returns a connector that accepts only a server with this name.

@@ -8,7 +8,7 @@
 use node::{Scope, Stage};
 use serde::{Deserialize, Serialize};
 
-use crate::world::World;
+use crate::{Violation, world::World};
 
 /// The deadline of a directed wait.
 const WAIT_MS: u64 = 20_000;
@@ -33,6 +33,8 @@ pub enum Direction {
     RepeatLease(usize, usize),
     /// A host that still takes itself for the leader proposes a barrier.
     ProposeBarrier(usize),
+    /// The run fails unless the transactions on this host's disk are stable.
+    RequireStable(usize),
 }
 
 /// How a host reaches Raft. With every link but `Network`, it votes in spite of cuts.
@@ -74,6 +76,15 @@ impl World {
                 }
             }
             Direction::ProposeBarrier(at) => self.advance_barrier(at % count, at % count),
+            Direction::RequireStable(at) => {
+                let (stable, has) =
+                    (&self.authority.newest().barrier().stable, &self.hosts[at % count].on_disk);
+                if !crdt::dominates(stable, has) {
+                    let (invariant, what) =
+                        ("collection goes on", format!("{stable} is stable, of {has}"));
+                    self.violation = Some(Violation { invariant, what, at_ms: self.now_ms });
+                }
+            }
         }
     }
 

@@ -7,8 +7,8 @@ use node::{Role, Scope, Stage};
 use serde::Serialize;
 
 use crate::{
-    Violation, World, load,
-    plan::{Plan, Setting},
+    Choice, Violation, World, load,
+    plan::{Plan, Setting, Step},
     release::Release,
 };
 
@@ -64,7 +64,9 @@ pub fn measure(replicas: usize, clock: fn() -> u64) -> Result<[Work; 2], Violati
         leases: false,
         forgery: false,
     };
-    let mut world = World::new(&Plan { seed: 2, setting, steps: Vec::new(), damage: None });
+    // Only a plan with a choice runs the current feature level. The run ends before this one.
+    let steps = vec![(u64::MAX / 2, Step::Choose { choice: Choice::Default })];
+    let mut world = World::new(&Plan { seed: 2, setting, steps, damage: None });
     world.run_until(WARM_UP_MS)?;
     let meter = Meter { clock, writers: Work::default(), replicas: Work::default() };
     world.meter = Some(meter);

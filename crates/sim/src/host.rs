@@ -57,6 +57,8 @@ pub struct Host {
     pub(crate) streams: BTreeMap<usize, u64>,
     /// The version of the control state that the node has.
     pub(crate) version: usize,
+    /// A replica's last view of the control state; a file on the disk.
+    pub(crate) view: Option<ControlState>,
     /// Counts starts: what was to happen to an earlier one does not.
     pub(crate) run: u64,
     pub(crate) wake_ms: Option<u64>,
@@ -98,6 +100,7 @@ impl Host {
             held: Vec::new(),
             streams: BTreeMap::new(),
             version: 0,
+            view: None,
             run: 0,
             wake_ms: None,
             slow_until_ms: 0,

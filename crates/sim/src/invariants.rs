@@ -64,7 +64,7 @@ pub fn all() -> Vec<Box<dyn Invariant>> {
         Box::new(mended::Mended),
         Box::new(names::Names::default()),
         Box::new(records::Records),
-        Box::new(stable::Stable),
+        Box::<stable::Stable>::default(),
         Box::new(tickets::Tickets::default()),
         Box::new(trimmed::Trimmed),
         Box::new(usable::Usable),

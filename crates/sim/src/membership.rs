@@ -1,14 +1,14 @@
 //! The control plane as the hosts reach it: it delivers their commands, and tells them its state.
 //!
 //! **Invariants.** Only a host that reaches more than half of the voting writers leads. Only the
-//! hosts that reach the leader hear of a change.
+//! hosts that reach the leader hear of a change, and the replicas that follow such a writer.
 //!
 //! **Must not know:** the rules. `node::Duties` chooses the commands, and `node::control` applies
 //! them.
 
 use crdt::NodeId;
 use identity::ClaimScope;
-use node::{Input, Node, NodeState, Role};
+use node::{ControlState, Input, Node, NodeState, Role, control::Views};
 
 use crate::{
     direction::RaftLink,
@@ -74,7 +74,11 @@ impl World {
             let own = self.authority.newest().node(self.hosts[at].id);
             let removed = own.is_some_and(|own| own.state == NodeState::Removed);
             // Raft stops sending to a member that it removes; whether the last entry came is luck.
-            if self.hosts[at].version < newest && (!removed || self.rng.percent(10)) {
+            let host = &self.hosts[at];
+            let is_in_raft = host.role == Role::Writer
+                || host.raft_link != RaftLink::Network
+                || !self.authority.newest().has_fleet();
+            if host.version < newest && is_in_raft && (!removed || self.rng.percent(10)) {
                 self.tell_control(at, newest);
             }
             self.announce(at);
@@ -92,6 +96,7 @@ impl World {
                 self.propose_names(at, ClaimScope::Anybodys);
             }
         }
+        self.follow_writers(at);
         let host = &mut self.hosts[at];
         host.is_newcomer &= host.node.as_ref().is_none_or(Node::is_newcomer);
         self.ask_standing(at);
@@ -232,14 +237,45 @@ impl World {
         self.tell_control(at, self.authority.count() - 1);
     }
 
-    pub(crate) fn tell_control(&mut self, at: usize, version: usize) {
-        if self.hosts[at].node.is_none() {
-            return;
+    /// Gives a replica its view of the newest state among the writers to which it has a stream.
+    fn follow_writers(&mut self, at: usize) {
+        let host = &self.hosts[at];
+        let writers = host.streams.keys().filter(|writer| self.can_agree(at, **writer));
+        let version = writers.map(|writer| self.hosts[*writer].version).max();
+        if let Some(version) = version.filter(|version| *version >= host.version)
+            && host.role == Role::Replica
+            && host.raft_link != RaftLink::Lagging
+            && self.authority.version(version).has_fleet()
+        {
+            self.tell_control(at, version);
         }
-        self.hosts[at].version = version;
-        let state = Box::new(self.authority.version(version));
-        let writer = self.hosts[at].role == Role::Writer;
-        let data_keys = if writer { vec![(1, [3; 32])] } else { Vec::new() };
-        self.handle(at, Input::SharedControl { state, data_keys });
+    }
+
+    pub(crate) fn tell_control(&mut self, at: usize, version: usize) {
+        let (now_ms, host) = (self.now_ms, &mut self.hosts[at]);
+        let clock = host.clock(now_ms);
+        let Some(node) = &host.node else { return };
+        let (mut state, is_restart) =
+            (self.authority.version(version), node.control().epoch() == 0);
+        if host.role == Role::Replica && state.has_fleet() {
+            let (views, with_fleet) = (Views::new(&state, None), node.wants_fleet(clock));
+            let Some(view) = views.of(host.id, with_fleet) else { return };
+            let is_saved = |it: &&ControlState| {
+                is_restart || it.is_same_view(&view) && (!with_fleet || it.epoch() == view.epoch())
+            };
+            match host.view.as_ref().filter(is_saved) {
+                Some(saved) if is_restart => state = saved.clone(),
+                Some(_) => return host.version = version,
+                None => {
+                    let update = views.update(host.view.as_ref(), &view);
+                    let updated = host.view.take().unwrap_or_default().updated(&update);
+                    assert_eq!(updated.as_ref(), Ok(&view), "an update gives the next view");
+                    (host.view, state) = (Some(view.clone()), view);
+                }
+            }
+        }
+        host.version = version;
+        let data_keys = if host.role == Role::Writer { vec![(1, [3; 32])] } else { Vec::new() };
+        self.handle(at, Input::SharedControl { state: Box::new(state), data_keys });
     }
 }

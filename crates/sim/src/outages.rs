@@ -10,7 +10,8 @@ use wire::v1;
 use crate::{
     Plan,
     load::Call,
-    plan::{Setting, Step, Steps},
+    plan::{HOSTS_MAX, Setting, Step, Steps},
+    release::Release,
     rng::Rng,
     world::World,
 };
@@ -29,7 +30,8 @@ pub enum Choice {
 
 impl Plan {
     /// The plan of a seed under the production profile. It adds cuts of writers with replicas,
-    /// removals of the nodes that are cut off, and a short switch to another choice.
+    /// removals of the nodes that are cut off, replicas that come and go, and a short switch to
+    /// another choice.
     pub fn with_choice(seed: u64, choice: Choice) -> Self {
         let (mut plan, mut rng) = (Self::of(seed), Rng::new(seed ^ 0x004F_5554_4147_4553));
         let length_ms = plan.steps.last().map_or(0, |(at_ms, _)| *at_ms) + 1;
@@ -46,6 +48,7 @@ impl Plan {
             plan.steps.push((at_ms, Step::Choose { choice: other }));
             plan.steps.push((at_ms + rng.below(6_000), Step::Choose { choice }));
         }
+        plan.steps.extend(churn(&mut rng, &plan.setting, length_ms + 15_000));
         plan.steps.sort_by_key(|(at_ms, _)| *at_ms);
         plan
     }
@@ -71,6 +74,28 @@ fn lost_region(rng: &mut Rng, setting: &Setting, mended_ms: u64) -> Steps {
         let at_ms = cut_ms + rng.below(3_000);
         steps.push((at_ms, Step::Call { at, call: Call::some(rng) }));
         steps.push((at_ms + 70, Step::Wait { at, random: rng.number(), for_ms: 6_000 }));
+    }
+    steps
+}
+
+/// Replicas join, stay away while the writers write and collect, wait for each other, and leave.
+fn churn(rng: &mut Rng, setting: &Setting, length_ms: u64) -> Steps {
+    let mut steps = Steps::new();
+    for _ in 0..4 {
+        let at_ms = rng.below(length_ms);
+        let replica = setting.writers + rng.index(HOSTS_MAX - setting.writers);
+        steps.push(match rng.below(6) {
+            0..3 => (at_ms, Step::Join { writer: false, release: Release::Newer }),
+            3 | 4 => (at_ms, Step::Crash { at: replica, keep: rng.number(), down_ms: 15_000 }),
+            _ => (at_ms, Step::Destroy { at: replica }),
+        });
+        let (writer, waiter) = (rng.index(setting.writers), setting.writers);
+        for _ in 0..8 {
+            let at_ms = at_ms + rng.below(4_000);
+            steps.push((at_ms, Step::Call { at: writer, call: Call::some(rng) }));
+            let wait = Step::Wait { at: waiter, random: rng.number(), for_ms: 6_000 };
+            steps.extend(rng.percent(25).then_some((at_ms + 200, wait)));
+        }
     }
     steps
 }

@@ -72,7 +72,7 @@ pub struct World {
     tickets: u64,
     pub(crate) waits: BTreeMap<u64, Wait>,
     invariants: Vec<Box<dyn Invariant>>,
-    violation: Option<Violation>,
+    pub(crate) violation: Option<Violation>,
     damage: Option<Damage>,
     pub(crate) history: History,
     /// What was done, in numbers.
@@ -384,7 +384,10 @@ impl World {
         let clock = host.clock(now_ms);
         let Some(node) = &host.node else { return };
         let deadline = clock.plus_ms(for_ms);
-        let control: ControlState = node.control().clone();
+        // A replica's own view omits the other replicas, and its wait must cover them too.
+        let is_view = node.control().omits_replicas();
+        let control: ControlState =
+            if is_view { self.authority.version(host.version) } else { node.control().clone() };
         let wait = Wait {
             at,
             token: token.clone(),

@@ -2,7 +2,8 @@
 //! `node/src/control/barrier.rs`.
 //!
 //! Node 0 creates a tombstone and proposes the barriers. Any other writer may create one write that
-//! races the tombstone. Nodes 0 and 1 are members from the start, and node 2 may join.
+//! races the tombstone. Nodes 0 and 1 are members from the start, and node 2 may join. In the other
+//! scenario, node 2 is a replica from the start.
 
 use stateright::{Model, Property};
 
@@ -11,11 +12,13 @@ use crate::{Rule, set::Set};
 const NODES: usize = 3;
 const LEADER: usize = 0;
 const JOINER: usize = 2;
+const REPLICA: usize = 2;
 /// The first state, a join, a removal and two barriers.
 const LOG_MAX: usize = 5;
 
 pub(crate) struct Collection {
     pub(crate) without: Option<Rule>,
+    pub(crate) has_replica: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -81,6 +84,8 @@ pub(crate) enum Step {
     Write(usize),
     /// A transaction goes from the first node to the second.
     Send(Transaction, usize, usize),
+    /// The replica gets the snapshot of a writer that has collected.
+    Snapshot(usize),
     Flush(usize),
     /// A node restarts, and loses the transactions that are not on its disk.
     Crash(usize),
@@ -132,6 +137,10 @@ impl Collection {
         self.without != Some(rule)
     }
 
+    fn writers(&self, nodes: Set) -> Set {
+        if self.has_replica { nodes.without(REPLICA) } else { nodes }
+    }
+
     /// Changes the state only if the step is possible.
     fn step(&self, state: &mut State, step: Step) -> Option<()> {
         let control = *state.control();
@@ -139,6 +148,7 @@ impl Collection {
         match step {
             Step::Write(node) => self.write(state, node)?,
             Step::Send(transaction, from, to) => self.send(state, transaction, from, to)?,
+            Step::Snapshot(from) => self.snapshot(state, from)?,
             Step::Flush(node) | Step::Crash(node) => {
                 let end = if step == Step::Flush(node) { Stage::Disk } else { Stage::Absent };
                 let Progress { tombstone, race, .. } = &mut state.nodes[node];
@@ -209,9 +219,34 @@ impl Collection {
         }
     }
 
+    /// `Node::join` and `objection_to`. The snapshot replaces a state that it covers.
+    fn snapshot(&self, state: &mut State, from: usize) -> Option<()> {
+        let (source, own, view) = (state.nodes[from], state.nodes[REPLICA], *state.view(REPLICA));
+        let is_saved = source.tombstone == Stage::Disk && source.race != Stage::Memory;
+        (is_saved && state.collected.has(from) && view.present.has(from)).then_some(())?;
+        state.view(from).present.has(REPLICA).then_some(())?;
+        (own.tombstone == Stage::Absent || own.race == Stage::Absent).then_some(())?;
+        // A writer without the racing write has collected by the last barrier.
+        let is_known = view.barrier.is_some_and(|it| !it.has_race || source.race > Stage::Absent);
+        (is_known || !self.has(Rule::SnapshotNeedsBarrier)).then_some(())?;
+        let is_merged = own.race > Stage::Absent && source.race == Stage::Absent;
+        if is_merged {
+            let is_lost = state.racer.is_some_and(|node| view.removed.has(usize::from(node)))
+                && view.barrier.is_none_or(|barrier| !barrier.has_race);
+            (!is_lost || !self.has(Rule::MergeNeedsCut)).then_some(())?;
+        }
+        state.nodes[REPLICA] =
+            Progress { tombstone: Stage::Disk, race: own.race.max(source.race), ..own };
+        state.collected = state.collected.with(REPLICA);
+        state.is_revived |= is_merged && state.control().present.has(REPLICA);
+        Some(())
+    }
+
     /// `stability`
     fn stability(&self, state: &State) -> Option<(u8, Barrier)> {
         let Control { epoch, present, .. } = *state.view(LEADER);
+        let present =
+            if self.has(Rule::StableOmitsReplicas) { self.writers(present) } else { present };
         let report = |node| if node == LEADER { state.nodes[node] } else { state.reports[node] };
         let all = |holds: &dyn Fn(Progress) -> bool| present.iter().map(report).all(holds);
         let stable = if self.has(Rule::StableNeedsDisk) { Stage::Disk } else { Stage::Memory };
@@ -235,9 +270,9 @@ impl Collection {
         state.append(Control { barrier: Some(barrier), ..control })
     }
 
-    /// Whether every member drops the tombstone, once the members alone are connected.
+    /// Whether every writer drops the tombstone, once the writers alone are connected.
     fn completes(&self, state: &State) -> bool {
-        let (mut state, members) = (*state, state.control().present);
+        let (mut state, members) = (*state, self.writers(state.control().present));
         let each = |state: &mut State, step: &dyn Fn(usize) -> Step| {
             for node in members.iter() {
                 state.apply(node, state.newest);
@@ -265,15 +300,18 @@ impl Model for Collection {
 
     fn init_states(&self) -> Vec<State> {
         let mut state = State::default();
-        state.log[0].present = Set::of(0..JOINER);
+        state.log[0].present = Set::of(0..if self.has_replica { NODES } else { JOINER });
         vec![state]
     }
 
     fn actions(&self, state: &State, steps: &mut Vec<Step>) {
         for node in (0..NODES).filter(|node| state.runs(*node)) {
-            let own = [Step::Write, Step::Flush, Step::Crash, Step::Apply, Step::Collect];
+            let writers = self.writers(Set::of(0..NODES));
+            let own = [Step::Flush, Step::Crash, Step::Apply, Step::Collect];
+            steps.extend(writers.has(node).then_some(Step::Write(node)));
             steps.extend(own.map(|step| step(node)));
-            for from in 0..NODES {
+            for from in writers.iter() {
+                steps.extend((!writers.has(node)).then_some(Step::Snapshot(from)));
                 let both = [Transaction::Tombstone, Transaction::Race];
                 steps.extend(both.map(|transaction| Step::Send(transaction, from, node)));
             }
@@ -295,7 +333,7 @@ impl Model for Collection {
             Property::always("no racing write follows the collection", |_, state: &State| {
                 !state.is_revived
             }),
-            Property::always("every member collects in the end", Self::completes),
+            Property::always("every writer collects in the end", Self::completes),
             Property::sometimes("a node collects after a race", |_, state: &State| {
                 state.racer.is_some() && !state.collected.is_empty()
             }),

@@ -1,7 +1,8 @@
 //! The model of leases and waits.
 //!
-//! Node 0 makes one change and waits for it. One other node, the *subject*, has a full model of its
-//! proofs and terms. The other nodes are writers, whose leases last until Raft records their stop.
+//! The first writer makes one change, and node 0 waits for it. One other node, the *subject*, has a
+//! full model of its proofs and terms. The other nodes are writers, whose leases last until Raft
+//! records their stop.
 //!
 //! The model has no clock. A timer outlasts exactly the probes that were sent before its start, so
 //! one step starts a timer and ends the subject's proofs. Later proofs last until the next such
@@ -69,6 +70,8 @@ pub(crate) struct State {
     delayed: Option<Proposal>,
     /// The index in the log that each node has applied.
     applied: [u8; NODES_MAX],
+    /// The epoch to which each replica has skipped, if that is after its view's.
+    skipped: [u8; NODES_MAX],
     /// The nodes that have the change on disk.
     holders: Set,
     /// The least epoch with which each holder can report the change.
@@ -91,7 +94,9 @@ pub(crate) struct State {
 pub(crate) enum Step {
     /// A node applies Raft's log up to an index.
     Apply(usize, u8),
-    /// Node 0 makes the change, or another node receives it.
+    /// A replica takes the epoch in a writer's heartbeat, without that writer's roster.
+    Skip(usize, usize),
+    /// The first writer makes the change, or another node receives it.
     Store(usize),
     /// A newcomer catches up with a writer.
     Settle(usize, usize),
@@ -164,7 +169,13 @@ impl Leases {
                 ..fixed
             },
             Scenario::TermsAndWriters => Self { wanted: Majority, ..fixed },
-            Scenario::Barrier => return None,
+            Scenario::WaitingReplica => Self {
+                writers: Set::of([1, 2]),
+                joining: Set::of([2, 3]),
+                has_stops: false,
+                ..base
+            },
+            Scenario::Barrier | Scenario::AbsentReplica => return None,
         })
     }
 
@@ -173,13 +184,14 @@ impl Leases {
     }
 
     fn nodes(&self) -> Set {
-        self.writers.with(self.subject)
+        self.writers.with(self.subject).with(WAITER)
     }
 
     /// Changes the state, unless the step is impossible. The caller then discards the state.
     fn step(&self, state: &mut State, step: Step) -> Option<()> {
         match step {
             Step::Apply(node, index) => self.apply(state, node, index),
+            Step::Skip(node, writer) => self.skip(state, node, writer),
             Step::Store(node) => self.store(state, node),
             Step::Settle(node, writer) => self.settle(state, node, writer),
             Step::Reply(writer) => self.reply(state, writer),
@@ -191,6 +203,7 @@ impl Leases {
             Step::Want(terms) => state.want(terms),
             Step::Restart(terms) => {
                 (state.replies, state.by_majority) = Default::default();
+                state.skipped[self.subject] = 0;
                 self.combine(state);
                 state.want(terms)
             }
@@ -211,6 +224,9 @@ impl Leases {
     fn apply(&self, state: &mut State, node: usize, index: u8) -> Option<()> {
         let before = *state.view(node);
         state.applied[node] = index;
+        if state.skipped[node] <= state.view(node).epoch {
+            state.skipped[node] = 0;
+        }
         if node == WAITER {
             self.restart_timers(state, &before);
         } else if node == self.subject {
@@ -219,9 +235,19 @@ impl Leases {
         Some(())
     }
 
+    /// `Replication::skip_to`. In this model, only a change of the writers concerns every node.
+    fn skip(&self, state: &mut State, node: usize, writer: usize) -> Option<()> {
+        let (own, theirs) = (state.epoch(node), state.view(writer));
+        let is_same = theirs.writers_epoch <= own || !self.has(Rule::SkipNeedsSharedEpoch);
+        (state.are_linked(node, writer) && theirs.epoch > own && is_same).then_some(())?;
+        state.skipped[node] = theirs.epoch;
+        Some(())
+    }
+
     fn store(&self, state: &mut State, node: usize) -> Option<()> {
+        let is_origin = self.writers.iter().next() == Some(node);
         let sources = state.holders.and(self.writers).filter(|it| state.are_linked(node, it));
-        (node == WAITER && state.runs(node) || !sources.is_empty()).then(|| state.store(node))
+        (is_origin && state.runs(node) || !sources.is_empty()).then(|| state.store(node))
     }
 
     /// `Newcomer::may_serve`
@@ -300,6 +326,11 @@ impl State {
         &self.log[usize::from(self.applied[node])]
     }
 
+    /// Returns the epoch that a node reports.
+    fn epoch(&self, node: usize) -> u8 {
+        self.view(node).epoch.max(self.skipped[node])
+    }
+
     /// A node that has read its removal fences itself.
     fn runs(&self, node: usize) -> bool {
         !self.halted.has(node) && !self.view(node).removed.has(node)
@@ -314,7 +345,7 @@ impl State {
     fn store(&mut self, node: usize) {
         if !self.holders.has(node) {
             self.holders = self.holders.with(node);
-            self.reports[node] = self.view(node).epoch;
+            self.reports[node] = self.epoch(node);
         }
     }
 
@@ -351,12 +382,15 @@ impl Model for Leases {
             let count = if node == self.subject { LOG_MAX } else { 1 };
             let later = (state.applied[node] + 1..=state.newest).take(count);
             steps.extend(later.map(|index| Step::Apply(node, index)));
+            if !self.writers.has(node) {
+                steps.extend(self.writers.iter().map(|writer| Step::Skip(node, writer)));
+            }
             if state.newcomers.has(node) {
                 steps.extend(self.writers.iter().map(|writer| Step::Settle(node, writer)));
             }
         }
         steps.extend(
-            self.writers.minus(state.holders).without(self.subject).iter().map(Step::Store),
+            self.nodes().minus(state.holders).without(self.subject).iter().map(Step::Store),
         );
         steps.extend(self.writers.iter().map(Step::Reply));
         if state.changes_left > 0 {

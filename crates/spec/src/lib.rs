@@ -34,7 +34,10 @@ pub enum Verdict {
 pub fn check(scenario: Scenario, without: Option<Rule>) -> Verdict {
     match leases::Leases::of(scenario, without) {
         Some(model) => search(model, without),
-        None => search(barrier::Collection { without }, without),
+        None => {
+            let has_replica = scenario == Scenario::AbsentReplica;
+            search(barrier::Collection { without, has_replica }, without)
+        }
     }
 }
 

@@ -22,6 +22,10 @@ pub enum Scenario {
     TermsAndWriters,
     /// The garbage-collection barrier.
     Barrier,
+    /// A replica that waits while another replica joins.
+    WaitingReplica,
+    /// The barrier, with a replica that stays away and later gets a snapshot.
+    AbsentReplica,
 }
 
 macro_rules! rules {
@@ -90,13 +94,17 @@ rules! {
     LateStepIsRefused in Terms,
     /// A proof outlives a change of the writers only if the node already enforced a majority.
     OldProofNeedsOldTerms in TermsAndWriters,
-    /// A transaction is stable only if every member has it.
+    /// A replica skips to a writer's epoch only over changes of replicas.
+    SkipNeedsSharedEpoch in OneWitness,
+    /// A replica's wait goes on only while the replica knows the other replicas of its epoch.
+    WaitNeedsFleet in WaitingReplica,
+    /// A transaction is stable only if every writer has it.
     StableNeedsEveryMember in Barrier,
-    /// A transaction is stable only if the members have it on disk.
+    /// A transaction is stable only if the writers have it on disk.
     StableNeedsDisk in Barrier,
     /// The cut covers the transactions that a writer has only in memory.
     CutCoversMemory in Barrier,
-    /// A member's report counts only under the leader's roster.
+    /// A writer's report counts only under the leader's roster.
     ReportNeedsRoster in Barrier,
     /// Raft refuses a barrier that was computed under another roster.
     BarrierNeedsRoster in Barrier,
@@ -108,6 +116,12 @@ rules! {
     CollectionNeedsCut in Barrier,
     /// A new barrier replaces a cut that only a removed node could deliver.
     LostCutIsReplaced in Barrier,
+    /// No barrier waits for a replica.
+    StableOmitsReplicas in AbsentReplica,
+    /// A replica takes a snapshot only once it knows the snapshot's barrier.
+    SnapshotNeedsBarrier in AbsentReplica,
+    /// A replica merges no snapshot with a removed writer's transactions from outside the cut.
+    MergeNeedsCut in AbsentReplica,
 }
 
 impl Rule {

@@ -27,6 +27,8 @@ use crate::{
     system::{self, retry},
 };
 
+/// A replica advertises a port this far above its real one.
+const UNDIALABLE_PORTS: u16 = 1_000;
 pub(crate) const ACCOUNT: &str = "123456789012";
 /// Longer than any step keeps a replica down, so that only `evict-replica` evicts one.
 const EVICT_AFTER_S: u32 = 40;
@@ -171,13 +173,17 @@ impl<'a> Cluster<'a> {
 
     pub(crate) fn start(&self, host: Host) -> Result<()> {
         let (node, subnet, plan) = (self.node(host), self.network.subnet, &self.job.plan);
-        let mut command = self.writ(host);
+        let (mut command, mut advertised) = (self.writ(host), self.network.advertised(host));
+        if node.role != Role::Writer {
+            // Nothing listens there, as behind NAT.
+            advertised.set_port(advertised.port() + UNDIALABLE_PORTS);
+        }
         command.args(["server", "--data-dir", &node.disk.data()]).args([
             format!("--region=n{host}"),
             format!("--listen-aws={}", subnet.aws(host)),
             format!("--listen-grpc={}", self.network.grpc(host)),
             format!("--listen-ops={}", subnet.ops(host)),
-            format!("--advertise-grpc={}", self.network.advertised(host)),
+            format!("--advertise-grpc={advertised}"),
         ]);
         for seed in 1..=plan.writers {
             command.arg(format!("--bootstrap-seeds={}", self.network.advertised(seed)));

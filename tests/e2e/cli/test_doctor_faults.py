@@ -57,14 +57,13 @@ def test_a_clock_that_is_far_off_is_a_problem(servers):
     problem(servers, "clocks", wrong, "not valid yet")
 
 
-def test_a_replica_that_writers_cannot_reach_is_a_problem(servers):
+def test_a_replica_that_writers_cannot_dial_is_no_problem(servers):
     (writer,), flags = seeded(servers, 1)
     writer.start().ready().create_account()
     replica = servers.add("--role", "replica", *flags)
-    closed = f"127.0.0.1:{replica.port + 3}"
-    replica.start("--advertise-grpc", closed).logs("the node starts")
-    problem(servers, "inbound", replica, closed)
-    eventually(lambda: metric_at(writer.ops, 'writ_replica_unreachable{peer="2"}'), NOTICE_SECONDS)
+    replica.start("--advertise-grpc", f"127.0.0.1:{replica.port + 3}").ready()
+    done = servers.writ("doctor")
+    assert done.returncode == 0 and "reaches every running replica" in done.stdout, done.stdout
 
 
 def test_a_removed_replica_is_a_problem_until_it_is_known_to_have_stopped(servers):

@@ -28,6 +28,7 @@ from support.cluster import (
     binary,
     dev_cluster,
     eventually,
+    token_of,
 )
 from support.collector import Collector
 from support.operations import OPERATIONS_SERVICE, over_http
@@ -115,6 +116,48 @@ def test_a_rolling_upgrade_under_load_loses_nothing(collector, cluster, monkeypa
         for number in cluster.numbers():
             change_version(number, binary(), Path(RELEASED).resolve())
     print(f"every node has all {len(load.kept)} users and {len(load.deleted)} deletions")
+
+
+def test_waits_stay_true_beside_an_old_and_a_new_replica(servers, monkeypatch):
+    def start(node, program, **options):
+        with monkeypatch.context() as patch:
+            patch.setenv("WRIT_BIN", str(program))
+            return node.start(**options).ready()
+
+    new, names = binary(), (f"user{serial}" for serial in itertools.count())
+    writer, replicas = start(servers.writer("--init"), RELEASED).create_account(), []
+    for _ in range(2):
+        token = {"WRIT_JOIN_TOKEN": writer.writ("token", "create", "--role", "replica").strip()}
+        replica = servers.add("--role", "replica", "--join", writer.grpc)
+        replicas.append(start(replica, RELEASED, env=token))
+
+    def write_and_wait(at, *limit):
+        name = next(names)
+        token = token_of(writer.iam().create_user(UserName=name))
+        return name, servers.writ("wait", "--endpoint", at.grpc, "--token", token, *limit)
+
+    def check_waits():
+        for at in servers.nodes:
+            name, done = write_and_wait(at)
+            assert done.returncode == 0, done.stdout + done.stderr
+            assert all(node.iam().get_user(UserName=name) for node in replicas)
+        for paused, other in replicas, replicas[::-1]:
+            paused.process.send_signal(signal.SIGSTOP)
+            for at in writer, other:
+                _, done = write_and_wait(at, "--timeout", "1s")
+                assert done.returncode == 3 and f"node {paused.identity()['node']}: " in done.stdout
+            paused.process.send_signal(signal.SIGCONT)
+
+    for node in replicas[0], writer, replicas[1]:
+        node.stop()
+        start(node, new)
+        check_waits()
+    # The last upgrade has taken both replicas out of Raft.
+    eventually(lambda: "RemoveNodes" in writer.log.read_text(), START_SECONDS)
+    for replica in replicas:
+        replica.stop()
+        start(replica, new)
+    check_waits()
 
 
 def test_a_short_arn_is_stored_only_if_every_node_supports_it(cluster):

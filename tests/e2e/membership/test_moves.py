@@ -47,9 +47,9 @@ def test_writ_dev_starts_again_at_another_base_port(tmp_path):
     assert len(ports) == 2
 
 
-def test_a_replica_logs_that_the_writers_cannot_reach_it(servers):
-    (writer,), flags = seeded(servers, 1)
-    writer.start().ready()
-    replica = servers.add("--role=replica", *flags)
-    replica.start("--advertise-grpc", f"127.0.0.1:{replica.port + 3}")
-    replica.logs("cannot reach this node's advertised address")
+def test_a_writer_logs_that_the_others_cannot_reach_it(servers):
+    (first,), flags = seeded(servers, 1)
+    first.start().ready()
+    second = servers.writer(*flags)
+    second.start("--advertise-grpc", f"127.0.0.1:{second.port + 3}")
+    second.logs("cannot reach this node's advertised address")

@@ -1,27 +1,131 @@
-"""A read replica learns the progress of other replicas when a wait or a status call needs it."""
+"""Read replicas that only dial out: they serve, wait, report, come and go without a listed address."""
 
-from support.cluster import START_SECONDS, eventually, token_of
+import contextlib
+import json
+
+import pytest
+from support.cluster import START_SECONDS, eventually, metric_at, token_of
+from support.servers import Servers
+
+# A snapshot every few writes, and no log for a node that is behind.
+SHORT_LOG = "--snapshot-every-records=20", "--snapshot-log-bytes-max=1"
+LISTED_MAX = 32
 
 
-def test_a_replica_waits_for_and_reports_on_another_replica(servers):
-    writer = servers.writer("--init").start().ready().create_account()
+@pytest.fixture
+def writer(servers):
+    return servers.writer("--init", *SHORT_LOG).start().ready().create_account()
 
-    def join():
-        token = writer.writ("token", "create", "--role", "replica").strip()
-        replica = servers.add("--role", "replica", "--join", writer.grpc)
-        return replica.start(env={"WRIT_JOIN_TOKEN": token}).ready()
 
-    asked, other = join(), join()
+def join(writer, *flags, group=None):
+    """The replica advertises the wildcard address, as one that listens on all interfaces does."""
+    token = writer.writ("token", "create", "--role", "replica").strip()
+    own = "--role=replica", f"--join={writer.grpc}", "--advertise-grpc=0.0.0.0:7401"
+    return (group or writer.group).add(*own, *flags).start(env={"WRIT_JOIN_TOKEN": token})
+
+
+def until(condition, what):
+    return eventually(condition, START_SECONDS, what)
+
+
+def names(node):
+    return sorted(user["UserName"] for user in node.iam().list_users()["Users"])
+
+
+def test_a_replica_waits_for_and_reports_on_another_replica(servers, writer):
+    asked, other = join(writer).ready(), join(writer).ready()
     asked.writ("wait", "--token", token_of(writer.iam().create_user(UserName="ada")))
 
     writer.iam("~all/").create_user(UserName="bob")
-    eventually(
-        lambda: [node["lag"] for node in asked.status()["nodes"]] == [0, 0, 0],
-        START_SECONDS,
-        "the replica sees no lag",
-    )
+    until(lambda: [node["lag"] for node in asked.status()["nodes"]] == [0] * 3, "no node lags")
+    assert asked.status()["leader"] == 1
 
     other.kill()
     token = token_of(writer.iam().create_user(UserName="eve"))
     done = servers.writ("wait", "--endpoint", asked.grpc, "--token", token, "--timeout", "1s")
     assert done.returncode == 3 and "node 3: " in done.stdout
+
+
+def test_a_writer_asks_a_replica_over_the_replicas_connection(servers, writer):
+    replica = join(writer).ready()
+    writer.iam("~all/").create_user(UserName="ada")
+    assert names(replica) == ["ada"]
+
+    trail = servers.client(f"http://{writer.aws}", service="cloudtrail")
+    by_name = [{"AttributeKey": "EventName", "AttributeValue": "ListUsers"}]
+    events = until(lambda: trail.lookup_events(LookupAttributes=by_name)["Events"], "the record")
+    assert [event["EventName"] for event in events] == ["ListUsers"]
+
+    assert "2 of 2 members answered" in servers.writ("doctor").stdout
+    nodes = json.loads(writer.writ("keys", "status", "-o", "json"))["ca"]["nodes"]
+    assert [node["from_current_ca"] for node in nodes] == [True, True]
+
+    replica.kill()
+    until(lambda: "no stream to a writer" in servers.writ("doctor").stdout, "doctor names it")
+
+
+def test_a_replica_gets_nothing_for_the_changes_of_other_replicas(writer):
+    writer.writ("profile", "set", "production", "--lease", "1s")
+    first = join(writer).ready()
+    until(lambda: metric_at(writer.ops, "writ_transactions_unstable") == 0, "the last barrier")
+    writer.writ("wait", "--stage=stable")
+    applied = metric_at(first.ops, "writ_raft_applied_index")
+
+    join(writer, "--cluster-leave-on-stop").ready().stop()
+    join(writer).ready()
+
+    # The wait needs the first replica's report under the new membership, and its lease.
+    assert writer.writ("wait").startswith("propagated\n")
+    first.ready()
+    assert metric_at(first.ops, "writ_raft_applied_index") == applied
+    assert metric_at(writer.ops, "writ_replicas") == 2
+    assert 'peer="3"' not in writer.metrics()
+
+
+def test_collection_goes_on_without_a_replica_and_it_returns_without_the_item(servers, writer):
+    replica, iam = join(writer).ready(), writer.iam()
+    writer.iam("~all/").create_user(UserName="gone")
+    replica.kill()
+
+    token = token_of(iam.delete_user(UserName="gone"))
+    iam.create_user(UserName="busy")
+
+    def is_trimmed():
+        iam.tag_user(UserName="busy", Tags=[{"Key": "k", "Value": str(next(count))}])
+        return metric_at(writer.ops, "writ_log_first") > 50
+
+    count = iter(range(10**6))
+    until(lambda: metric_at(writer.ops, "writ_transactions_unstable") == 0, "the collection")
+    until(is_trimmed, "the writer trims its log")
+    # A stable change is still on the disk of every member.
+    stable = "wait", "--token", token, "--scope=node:1", "--stage=stable"
+    done = servers.writ(*stable, "--timeout=1s")
+    assert done.returncode == 3 and "node 2: " in done.stdout
+
+    replica.start().ready()
+    assert names(replica) == ["busy"]
+    assert metric_at(replica.ops, "writ_snapshot_fetched_bytes_total") > 0
+    writer.writ(*stable)
+    until(lambda: [node["digest"] for node in writer.status()["nodes"]] == ["equal"] * 2, "digests")
+    replica.stop()
+    assert names(replica.start().ready()) == ["busy"]
+
+
+def test_status_summarizes_a_large_fleet_and_lists_the_replica_that_lags(writer, tmp_path):
+    with contextlib.ExitStack() as stack:
+        replicas = []
+        for number in range(LISTED_MAX + 1):
+            if number % 8 == 0:
+                (tmp_path / f"group{number}").mkdir()
+                group = stack.enter_context(Servers(tmp_path / f"group{number}"))
+            replicas.append(join(writer, f"--region=r{number % 2}", group=group).ready())
+        lost = replicas[4].identity()["node"]
+        replicas[4].kill()
+
+        until(lambda: writer.status()["lagging"] == [lost], "the writer sees it lag")
+        rows = [line.split() for line in writer.writ("status").splitlines()]
+        assert [row[0] for row in rows if "active" in row] == ["1*", str(lost)]
+        assert ["r0", "17", "1"] in [row[:3] for row in rows]
+        assert len(writer.status()["nodes"]) == LISTED_MAX + 2
+        assert f'writ_replication_lagging{{peer="{lost}"}} 1' in writer.metrics()
+        assert metric_at(writer.ops, "writ_replicas_connected") == LISTED_MAX

@@ -138,16 +138,17 @@ def headers(response):
     return response["ResponseMetadata"]["HTTPHeaders"]
 
 
-def test_a_replica_that_the_leader_cannot_reach_stops_before_a_revocation_of_sessions_returns(
+def test_a_replica_that_is_cut_off_stops_before_a_revocation_of_sessions_returns(
     servers,
 ):
     (writer,), flags = seeded(servers, 1)
-    writer.start("--profile-name=production", "--profile-services=shop").ready().create_account()
+    relayed = f"--advertise-grpc=127.0.0.1:{writer.port + 3}"
+    writer.start("--profile-name=production", "--profile-services=shop", relayed)
+    writer.ready().create_account()
     replica, relay = servers.add("--role", "replica", *flags), Relays()
     iam = writer.iam("~all/")
-    with relay.running(replica.port, nodes=1):
-        # Raft comes in through the relay, and the replica's own streams go around it.
-        replica.start("--advertise-grpc", f"127.0.0.1:{replica.port + 3}").ready()
+    with relay.running(writer.port, nodes=1):
+        replica.start().ready()
         session = session_of(writer, make_user(iam, "ada", {"Action": "*"})[1])
         http = Http(f"http://{replica.aws}", make_api_key(iam, "app")[0])
 

@@ -36,6 +36,7 @@ OPEN = {
     "AuditTrail": "ForwardLookup",
     "Sts": "Forward",
     "Replication": "Stream",
+    "Fleet": "Follow Tunnel",
     "Join": "Join",
     "Renewal": "Renew",  # Tested in test_certificates.py.
     "Discovery": "Discover",
@@ -214,16 +215,12 @@ def test_forged_heartbeats_neither_fence_nor_stall_a_writer(cluster, peer, write
         assert cluster.status(1)["nodes"]
 
 
-@pytest.mark.parametrize(
-    "reply",
-    [(3, FORGED_TERM, REPLICA, 1), (2,), (1, 1, FORGED_TERM, 1, U64_MAX)],
-    ids=["higher-vote", "conflict", "partial-success"],
-)
-def test_forged_raft_replies_neither_depose_nor_crash_the_leader(cluster, peer, reply):
-    with peer.answering(cluster.grpc(REPLICA), "Raft/AppendEntries", raft(*reply)) as calls:
-        # Conflicts make the leader search back to the start of its log.
-        eventually(lambda: len(calls) >= (10 if reply == (2,) else 2), 60, "the leader's calls")
-    assert cluster.writ("token", "create", "--role", "replica").returncode == 0
+def test_a_replicas_view_has_no_tokens_and_it_opens_no_unasked_tunnel(cluster, peer):
+    events = peer.stub(cluster.grpc(1), "Fleet/Follow")(iter([{}]), timeout=60)
+    view = next(events).update.state
+    assert (view.viewer, list(view.answers), list(view.join_tokens)) == (REPLICA, [], [])
+    tunnel = peer.stub(cluster.grpc(1), "Fleet/Tunnel")(iter([{"tunnel": 1}]), timeout=60)
+    assert tunnel.code().name == "NOT_FOUND"
 
 
 def test_a_replica_proposes_nothing_about_other_nodes(cluster, peer):

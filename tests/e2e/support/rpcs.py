@@ -31,7 +31,7 @@ REFUSED = {
     "Offboarding": "DisableUser EnableUser ListCreatedCredentials RevokeRoleSessions "
     "ListJoinTokens RevokeJoinToken",
     "Member": "ReportStop ReadTransactions ServeStale Drain",
-    "Membership": "SetClusterProfile ListUnsharedWrites ResubmitWrites",
+    "Membership": "SetClusterProfile ListUnsharedWrites ResubmitWrites DescribeReplica",
     "Peer": "Leave",
     "Plans": "Plan",
     "Propagation": "WaitForPropagation CompareTokens",

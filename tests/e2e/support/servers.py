@@ -5,6 +5,7 @@ import os
 import secrets
 import subprocess
 import tomllib
+import urllib.request
 
 import botocore.config
 
@@ -58,6 +59,10 @@ class Server:
         if self.process:
             self.process.kill()
             self.process.wait()
+
+    def metrics(self):
+        with urllib.request.urlopen(f"http://{self.ops}/metrics") as reply:
+            return reply.read().decode()
 
     def identity(self):
         return tomllib.loads((self.data_dir / "node.toml").read_text())
@@ -121,9 +126,9 @@ class Servers:
             timeout=COMMAND_SECONDS,
         )
 
-    def client(self, url, attempts=1, **options):
+    def client(self, url, attempts=1, service="iam", **options):
         root = {
             name.lower(): self.env[name] for name in ("AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY")
         }
         config = botocore.config.Config(retries={"total_max_attempts": attempts})
-        return clients.client("iam", endpoint_url=url, config=config, **{**root, **options})
+        return clients.client(service, endpoint_url=url, config=config, **{**root, **options})

@@ -8,13 +8,17 @@ use std::{
     time::{Instant, SystemTime, UNIX_EPOCH},
 };
 
-use cli_common::members::{Member, Members};
-use futures_util::future::join_all;
+use cli_common::{
+    fleet,
+    members::{Member, Members},
+};
+use futures_util::{StreamExt as _, future::join_all, stream};
 use rpc::v1::{cluster_client::ClusterClient, compliance_client::ComplianceClient};
 use tonic::{Code, Status};
 use wire::v1::{
-    GetNodeReportReply, GetNodeReportRequest, GetStatusReply, GetStatusRequest,
-    ListNodeControlsRequest, MemberControls, NodeState, NodeStatus, Role, RosterEntry,
+    DescribeReplicaReply, GetNodeReportReply, GetNodeReportRequest, GetStatusReply,
+    GetStatusRequest, ListNodeControlsRequest, MemberControls, NodeState, NodeStatus, Role,
+    RosterEntry,
 };
 
 use crate::{
@@ -22,10 +26,15 @@ use crate::{
     admin::Caller,
     exit::{Error, cause},
     session::request,
+    status::{describe, has_address},
 };
 
 /// Clock readings per node. The one with the shortest round trip is the most exact.
 const SAMPLES: usize = 3;
+/// The feature level from which a writer can ask a replica for its report.
+const FLEET_LEVEL: u32 = 5;
+/// The most replicas that the writers ask at one time.
+const RELAYED_MAX: usize = 16;
 /// A node that takes this long for a report has a hung disk, and would only delay the command.
 const SLOW_MS: u64 = 1_000;
 /// A refusal's date is exact to a second and a round trip. A larger difference is a wrong clock.
@@ -100,6 +109,7 @@ pub(super) async fn collect(
         survey.merge_rosters();
         let missing =
             survey.members.values().filter(|entry| !survey.views.contains_key(&entry.node));
+        let missing = missing.filter(|it| has_address(it) && survey.relay_for(it).is_none());
         addresses = missing.map(|entry| entry.grpc_address.clone()).collect();
         // A node that refuses for lack of writers cannot list them.
         if survey.is_outage() && survey.failures.values().any(|it| matches!(it, Error::Refused(_)))
@@ -108,6 +118,7 @@ pub(super) async fn collect(
         }
         addresses.retain(|address| !tried.contains(address));
     }
+    ask_through_writers(&mut survey, &reached).await;
     survey.views.retain(|node, _| survey.members.contains_key(node));
     survey.reports.retain(|node, _| survey.members.contains_key(node));
     if survey.views.is_empty() {
@@ -126,6 +137,23 @@ pub(super) async fn collect(
     }
     survey.probes = probe(&survey, &reached).await;
     Ok((survey, reached))
+}
+
+/// Gets the views and reports of the replicas that this machine does not ask itself.
+async fn ask_through_writers(survey: &mut Survey, reached: &BTreeMap<u32, Member>) {
+    let missing = survey.members.values().filter(|it| !survey.views.contains_key(&it.node));
+    let relays = missing.filter_map(|it| Some((it.node, reached.get(&survey.relay_for(it)?)?)));
+    let asked = relays.map(|(node, writer)| async move {
+        let (started, sent) = (Instant::now(), SystemTime::now());
+        let DescribeReplicaReply { status, report } = describe(writer, node).await.ok()?;
+        Some((node, status?, timed(report?, started, sent)))
+    });
+    let answers: Vec<_> =
+        stream::iter(asked.collect::<Vec<_>>()).buffer_unordered(RELAYED_MAX).collect().await;
+    for (node, view, report) in answers.into_iter().flatten() {
+        survey.views.insert(node, view);
+        survey.reports.insert(node, Ok(report));
+    }
 }
 
 /// Returns the id of the cluster to which most answers belong. Of equal ones, the first wins.
@@ -155,6 +183,21 @@ fn outage(members: &Members, survey: &Survey) -> Error {
 }
 
 impl Survey {
+    /// Returns a writer through which to ask a replica that has no address, or is one of many. A
+    /// direct call would make each replica fetch the list of all others.
+    pub(super) fn relay_for(&self, entry: &RosterEntry) -> Option<u32> {
+        let is_relayed = entry.role() == Role::Replica
+            && entry.feature_level >= FLEET_LEVEL
+            && (!has_address(entry) || self.members.len() > fleet::LISTED_MAX);
+        let mut writers =
+            self.members.values().filter(|it| is_relayed && it.role() == Role::Writer);
+        let has_stream = |writer: &&RosterEntry| {
+            let mut seen = self.views.get(&writer.node).into_iter().flat_map(|view| &view.nodes);
+            seen.any(|it| it.connected && it.entry.as_ref().is_some_and(|it| it.node == entry.node))
+        };
+        writers.find(has_stream).map(|writer| writer.node)
+    }
+
     /// Whether every address so far is down, or has a node that does not serve.
     fn is_outage(&self) -> bool {
         let is_unavailable = |error: &Error| error.exit() == Exit::Unavailable;
@@ -259,16 +302,19 @@ async fn report(mut client: ClusterClient<Caller>) -> Result<Report, Status> {
 }
 
 async fn sample(client: &mut ClusterClient<Caller>) -> Result<Report, Status> {
-    let started = Instant::now();
-    let sent = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-    let reply =
-        client.get_node_report(request(GetNodeReportRequest::default())).await?.into_inner();
-    let half = started.elapsed() / 2;
+    let (started, sent) = (Instant::now(), SystemTime::now());
+    let reply = client.get_node_report(request(GetNodeReportRequest::default())).await?;
+    Ok(timed(reply.into_inner(), started, sent))
+}
+
+/// Compares a report's clock with this machine's, for a call that began at `started` and `sent`.
+fn timed(reply: GetNodeReportReply, started: Instant, sent: SystemTime) -> Report {
+    let (sent, half) = (sent.duration_since(UNIX_EPOCH).unwrap_or_default(), started.elapsed() / 2);
     let middle_ms = i64::try_from((sent + half).as_millis()).unwrap_or(i64::MAX);
-    Ok(Report {
+    Report {
         offset_ms: i64::try_from(reply.wall_ms).unwrap_or(i64::MAX) - middle_ms,
         // Both clocks are rounded to milliseconds.
         error_ms: u64::try_from(half.as_millis() + 1).unwrap_or(u64::MAX),
         reply,
-    })
+    }
 }

@@ -1,10 +1,10 @@
-//! Barriers: what all members agree to be stable (DESIGN §3, "Collection").
+//! Barriers: the transactions that the cluster has agreed to be stable.
 //!
-//! **Invariants.** What is stable grows. A barrier was computed from the words of exactly the
-//! members that the log has at its place: a change of the roster voids those under way. Whoever is
-//! admitted later makes nothing before it has what is stable.
+//! **Invariants.** The stable vector only grows. A barrier was computed under the writers that the
+//! log has at its place. A writer that joins later creates no transaction before it has the stable
+//! ones.
 //!
-//! **Must not know:** who has what; who proposes has asked them.
+//! **Must not know:** the nodes' progress. The proposer has collected it.
 
 use std::sync::Arc;
 
@@ -20,7 +20,7 @@ use super::{Applied, ControlState, NodeState, done};
 impl ControlState {
     pub(super) fn advance_barrier(&mut self, command: &v1::AdvanceBarrier) -> Applied {
         let v1::AdvanceBarrier { epoch, stable, cut } = command;
-        if *epoch != self.epoch {
+        if !self.has_writers_of(*epoch) {
             return Err(ControlRefusal::RosterChanged);
         }
         let [stable, cut] = [stable, cut].map(|v| v.as_ref().map(decode_vector));

@@ -69,6 +69,8 @@ impl ControlState {
             departing,
             stopped_writers,
             writers_epoch,
+            shared_epoch,
+            viewer,
         } = self;
         v1::ControlState {
             cluster_id: cluster_id.clone(),
@@ -110,6 +112,8 @@ impl ControlState {
             profile: profile.clone(),
             stopped_writers: stopped_writers.iter().map(|node| node.0).collect(),
             writers_epoch: *writers_epoch,
+            shared_epoch: *shared_epoch,
+            viewer: viewer.map(|node| node.0),
             departing: departing.iter().map(|node| node.0).collect(),
         }
     }
@@ -187,6 +191,8 @@ impl ControlState {
             profile: message.profile.clone(),
             stopped_writers: message.stopped_writers.iter().copied().map(NodeId).collect(),
             writers_epoch: message.writers_epoch,
+            shared_epoch: message.shared_epoch,
+            viewer: message.viewer.map(NodeId),
             departing: message.departing.iter().copied().map(NodeId).collect(),
             leases: Arc::new(leases.collect()),
         })

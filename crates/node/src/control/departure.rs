@@ -19,9 +19,10 @@ pub const DEPARTURE_LEVEL: u32 = 3;
 const STOPPED_MAX: usize = 4;
 
 impl ControlState {
-    /// Returns true if the node was removed, also if its entry was pruned since.
+    /// Returns true if the node was removed, also if its entry was pruned since. A replica's own
+    /// view cannot tell that of other replicas.
     pub fn is_removed(&self, node: NodeId) -> bool {
-        let is_assigned = (1..self.next_node).contains(&node.0);
+        let is_assigned = (1..self.next_node).contains(&node.0) && !self.omits_replicas();
         self.node(node).map_or(is_assigned, |entry| entry.state == NodeState::Removed)
     }
 

@@ -95,6 +95,7 @@ impl ControlState {
         self.cancel_next_kek();
         let ca_key = v1::Sealed { data_key: self.kek_generation(), ..ca_key };
         self.admit(first_node);
+        (self.shared_epoch, self.viewer) = (if self.has_fleet() { self.epoch } else { 0 }, None);
         (self.ca_certificate, self.ca_key) = (ca_certificate, Some(ca_key));
         self.key_ring.token_mac_key = token_mac_key.to_vec();
         self.ca_history = None;
@@ -113,6 +114,12 @@ impl ControlState {
         };
         self.advance_barrier(&barrier).map_err(|_| RestoreError::Incomplete)?;
         Ok(self)
+    }
+
+    /// Lowers the stable vector to the data of replicas, which may have got the barrier first.
+    /// Every write of a restored cluster depends on all of that data.
+    pub fn limit_stable_to(&mut self, data: &crdt::VersionVector) {
+        self.barrier.stable = crdt::meet(&[self.barrier.stable.clone(), data.clone()]);
     }
 
     /// Records an operator's word that no node from before a restore runs.

@@ -79,7 +79,7 @@ impl ControlState {
             && Arc::ptr_eq(&self.leases, &other.leases)
             && (self.epoch, self.feature_level) == (other.epoch, other.feature_level)
             && (&self.departing, &self.profile) == (&other.departing, &other.profile)
-            && self.stopped_writers == other.stopped_writers
+            && (&self.stopped_writers, self.viewer) == (&other.stopped_writers, other.viewer)
     }
 
     /// The writers that are serving.
@@ -218,7 +218,7 @@ impl ControlState {
             return done();
         }
         // Of two writers that each have what the other has, one stays.
-        if epoch != 0 && epoch != self.epoch {
+        if epoch != 0 && !self.has_writers_of(epoch) {
             return Err(ControlRefusal::RosterChanged);
         }
         // A writer that is joining does not count: it may lack what only the last one has.
@@ -305,6 +305,12 @@ impl NodeState {
 }
 
 impl RosterEntry {
+    /// Whether the node has an address at which others may reach it. A read replica needs none, and
+    /// then lists the wildcard address of its listener.
+    pub fn has_address(&self) -> bool {
+        !["0.0.0.0:", "[::]:"].iter().any(|wildcard| self.grpc_address.starts_with(wildcard))
+    }
+
     /// From its wire form; `None` if role or state are unspecified.
     pub fn from_message(message: &v1::RosterEntry) -> Option<Self> {
         let v1::RosterEntry {

@@ -30,7 +30,7 @@ impl Node {
     /// Returns each replica and departing writer that may serve without the current control state.
     /// With it comes the time after which its lease has certainly expired, if there is such a time.
     pub fn replicas_behind(&self) -> impl Iterator<Item = (NodeId, Option<u64>)> {
-        let epoch = self.control.epoch();
+        let epoch = self.control.shared_epoch();
         let replicas = self.control.present().filter(|entry| entry.role == Role::Replica);
         let all = replicas.chain(self.control.departing()).map(|entry| entry.node);
         all.filter(move |node| self.replication.progress_of(*node).epoch < epoch)

@@ -120,8 +120,7 @@ async fn ask(cluster: &Cluster, member: &RosterEntry, request: v1::SearchTrailRe
     if cluster.local.role == Role::Replica {
         return Err(Gap::NoWriter);
     }
-    let target = cluster.target(member.node, member.grpc_address.clone());
-    let channel = rpc::client::connect(&target).await.map_err(|_| Gap::Unreachable)?;
+    let channel = cluster.connect(member).await.map_err(|_| Gap::Unreachable)?;
     let reply = AuditTrailClient::new(channel).search_trail(request).await;
     Ok(reply.map_err(|status| Gap::of(&status))?.into_inner())
 }

@@ -62,7 +62,9 @@ impl ControlMachine for Rules {
             address: entry.grpc_address.clone(),
             part: part(entry.role),
         };
-        self.0.present().map(member).collect()
+        let is_in_raft =
+            |it: &&node::RosterEntry| it.role == node::Role::Writer || !self.0.has_fleet();
+        self.0.present().filter(is_in_raft).map(member).collect()
     }
 }
 

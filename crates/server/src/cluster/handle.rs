@@ -5,6 +5,7 @@
 //! membership that this node received when it joined applies.
 
 use std::{
+    net::SocketAddr,
     path::{Path, PathBuf},
     sync::{
         Arc,
@@ -56,6 +57,10 @@ pub struct Cluster {
     pub writers: WriterClient,
     /// This node's data directory.
     pub(crate) data_dir: PathBuf,
+    /// The address of this node's gRPC listener.
+    pub(crate) grpc_listener: SocketAddr,
+    /// The read replicas that follow this writer.
+    pub(crate) followers: super::fleet::Followers,
     /// The lifetime of the certificates that this node issues.
     pub(crate) certificate_lifetime_s: u64,
     /// The issuers that this node's analyses take for shared.
@@ -105,6 +110,8 @@ impl Cluster {
             data_dir: data_dir.to_owned(),
             leaving: Leaving::new(data_dir.to_owned(), local.leaving),
             local,
+            grpc_listener: config::Listen::default().grpc,
+            followers: Default::default(),
             keks: None,
             archive: None,
             redial: Notify::new(),

@@ -7,6 +7,7 @@ pub(crate) mod bucket;
 pub(crate) mod certificates;
 pub mod control;
 pub mod discovery;
+pub(crate) mod fleet;
 pub(crate) mod freshness;
 pub mod gc_barrier;
 mod handle;

@@ -17,7 +17,7 @@ use std::{
 };
 
 use crdt::NodeId;
-use node::{Input, NodeState, Role};
+use node::{Input, Node, NodeState, Role};
 use rpc::{
     MESSAGE_BYTES_MAX,
     client::Dialer,
@@ -30,8 +30,8 @@ use tonic::{Request, Response, Status, Streaming};
 use wire::v1::Frame;
 
 use crate::{
-    cluster::Cluster,
-    engine::{gate::Queue, handle::Stopping},
+    cluster::{Cluster, fleet::follow::follow},
+    engine::{data_dir::LocalNode, gate::Queue, handle::Stopping},
     runtime::{random, shutdown::Stop},
 };
 
@@ -49,7 +49,7 @@ pub async fn dial_all(cluster: Arc<Cluster>, mut stop: Stop) {
     let mut dialers: BTreeMap<(NodeId, String), tokio::task::AbortHandle> = BTreeMap::new();
     let mut tasks = JoinSet::new();
     loop {
-        let mut wanted = to_dial(&state.borrow_and_update().0, NodeId(cluster.local.node));
+        let mut wanted = to_dial(&state.borrow_and_update().0, &cluster.local);
         for (peer, address) in &mut wanted {
             *address = cluster.control.moves().resolve(peer.0, address.clone());
         }
@@ -84,8 +84,14 @@ pub async fn dial_all(cluster: Arc<Cluster>, mut stop: Stop) {
     tasks.shutdown().await;
 }
 
-/// The members that `me` dials.
-fn to_dial(control: &node::ControlState, me: NodeId) -> Vec<(NodeId, String)> {
+/// Returns the members that this node dials. A new replica gets its first state from them.
+fn to_dial(control: &node::ControlState, local: &LocalNode) -> Vec<(NodeId, String)> {
+    let me = NodeId(local.node);
+    if local.role == crate::config::Role::Replica && control.node(me).is_none() {
+        let at_join = local.first_roster.iter().filter_map(node::RosterEntry::from_message);
+        let writers = at_join.filter(|it| it.role == Role::Writer && !control.is_removed(me));
+        return writers.map(|entry| (entry.node, entry.grpc_address)).collect();
+    }
     let Some(own) = control.node(me).filter(|own| own.state != NodeState::Removed) else {
         return Vec::new();
     };
@@ -107,7 +113,7 @@ async fn dial(cluster: Arc<Cluster>, peer: NodeId, address: String) {
     let mut outage = Outage::since(Instant::now());
     loop {
         let (started, called) = (Instant::now(), cluster.redial.notified());
-        match stream_to(&cluster, peer, &dialer).await {
+        match stream_to(&cluster, (peer, &address), &dialer).await {
             Ok(()) => {
                 tracing::info!(peer = peer.0, "the stream ended");
                 outage = Outage::since(Instant::now());
@@ -124,7 +130,12 @@ async fn dial(cluster: Arc<Cluster>, peer: NodeId, address: String) {
                 tracing::debug!(peer = peer.0, error, "no stream");
             }
         }
-        pause = if started.elapsed() > GOOD_AFTER { PAUSE_FIRST } else { pause };
+        if started.elapsed() > GOOD_AFTER {
+            // A large fleet that loses a writer spreads its handshakes over its pace.
+            let is_replica = cluster.local.role == crate::config::Role::Replica;
+            let pace_ms = cluster.core.peek(Node::fleet_pace_ms).ok().filter(|_| is_replica);
+            pause = PAUSE_FIRST.max(Duration::from_millis(pace_ms.unwrap_or_default()));
+        }
         let called = futures_util::future::join(called, tokio::time::sleep(PAUSE_FIRST));
         let _either = tokio::time::timeout(scattered(pause, random::bytes()), called).await;
         pause = (pause * 2).min(PAUSE_MAX);
@@ -172,12 +183,12 @@ impl From<Stopping> for StreamError {
 
 async fn stream_to(
     cluster: &Arc<Cluster>,
-    peer: NodeId,
+    (peer, address): (NodeId, &str),
     dialer: &Dialer,
 ) -> Result<(), StreamError> {
     let unreached = |error: String| StreamError::Unreached(error);
     let channel = dialer.connect().await.map_err(|error| unreached(error.to_string()))?;
-    let mut client = ReplicationClient::new(channel)
+    let mut client = ReplicationClient::new(channel.clone())
         .max_decoding_message_size(MESSAGE_BYTES_MAX)
         .max_encoding_message_size(MESSAGE_BYTES_MAX);
     // The node is told of the stream only once the other side has taken it; until then nothing is
@@ -196,7 +207,11 @@ async fn stream_to(
             }
         }
     };
+    let is_replica = cluster.local.role == crate::config::Role::Replica;
     tokio::select! {
+        ended = follow(cluster, (peer, address), channel), if is_replica => {
+            Err(StreamError::Broken(text(&ended)))
+        }
         () = outbound => Ok(()),
         result = pump(cluster, peer, session, inbound.into_inner()) => result,
     }

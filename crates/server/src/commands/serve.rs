@@ -186,7 +186,8 @@ async fn serve(
     become_member(config, &home, &control, init).await?;
     let (audit, mut trail) = audit::start_lazily(config, &home, store.handle(), &metrics).await?;
     let audit = audit.map(Arc::new);
-    let cluster = Cluster::new(core.clone(), control.clone(), home, &config.data_dir);
+    let mut cluster = Cluster::new(core.clone(), control.clone(), home, &config.data_dir);
+    cluster.grpc_listener = listeners.grpc_address().unwrap_or(config.listen.grpc);
     let cluster = configure(cluster, config, kek.clone(), archive);
     let renewer = Renewer::start(&cluster, kek.clone(), discovery.clone()).await;
     let (stopper, stop) = shutdown::pair();

@@ -454,9 +454,9 @@ impl Config {
             "a writer needs the key-encryption key: set `kek_file` or `kek_command`"
         } else if self.init && !self.join.addresses.is_empty() {
             "`init` starts a new cluster and `join` joins one: choose"
-        } else if is_everywhere(&self.grpc_address()) {
+        } else if self.node.role == Role::Writer && is_everywhere(&self.grpc_address()) {
             "`0.0.0.0` and `[::]` are unreachable: set `advertise.grpc` to this node's HOST:PORT"
-        } else if is_everywhere(&self.aws_address()) {
+        } else if self.node.role == Role::Writer && is_everywhere(&self.aws_address()) {
             "`0.0.0.0` and `[::]` are unreachable: set `advertise.aws` to this node's HOST:PORT"
         } else if self.tls.cert.is_some() != self.tls.key.is_some() {
             "TLS needs both `tls.cert` and `tls.key`"

@@ -92,7 +92,7 @@ impl Row {
 
     /// Whether `writ status` and `writ doctor` need this operation from every member.
     pub(crate) fn is_diagnosis(&self) -> bool {
-        self.service == "Cluster" && self.effect == Effect::Read
+        self.service == "Cluster" && self.effect == Effect::Read || self.name == "DescribeReplica"
     }
 
     /// Refuses an API key that this operation does not accept.

@@ -2,6 +2,7 @@
 
 pub(crate) mod disks;
 mod faults;
+pub(crate) mod replica;
 mod settings;
 pub(crate) mod signals;
 
@@ -40,10 +41,14 @@ pub(crate) struct Process {
 
 pub(crate) async fn cluster(call: Call) -> Result<v1::GetStatusReply, Error> {
     authorize(&call, &GET_STATUS).await?;
-    let cluster = &call.guard.cluster;
-    cluster.survey().await?;
+    call.guard.cluster.survey().await?;
+    view(&call.guard.cluster)
+}
+
+fn view(cluster: &crate::cluster::Cluster) -> Result<v1::GetStatusReply, Error> {
     let core = &cluster.core;
-    let nodes = core.peek(|node| members(node, core.now()))?;
+    let ((nodes, lagging), omits_replicas) =
+        core.peek(|node| (members(node, core.now()), node.control().omits_replicas()))?;
     let raft = cluster.control.metrics();
     let rules = cluster.rules();
     let (may_still_serve, may_follow_removed) = core.peek(|node| {
@@ -55,6 +60,8 @@ pub(crate) async fn cluster(call: Call) -> Result<v1::GetStatusReply, Error> {
         profile: rules.0.profile().cloned(),
         may_still_serve,
         may_follow_removed,
+        lagging,
+        omits_replicas,
         revoking_session_key: rules.0.rotation().revoking_session_key(),
         next_node: rules.0.next_node().0,
         cluster_id: cluster.local.cluster_id.clone(),
@@ -151,13 +158,17 @@ fn expires_ms(pem: &str) -> Option<u64> {
     u64::try_from(secs).ok()?.checked_mul(1000)
 }
 
-fn members(node: &node::Node, now: model::Timestamp) -> Vec<v1::NodeStatus> {
+/// Returns the members, and the ids of those that lag.
+fn members(node: &node::Node, now: model::Timestamp) -> (Vec<v1::NodeStatus>, Vec<u32>) {
     let with_age = |status: NodeStatus| {
         let RosterEntry { node: id, role, state, .. } = status.entry;
         let is_source = role == node::Role::Writer && state == NodeState::Active && id != node.id();
         v1::NodeStatus { age_ms: is_source.then(|| node.age_of(id, now)), ..node_status(status) }
     };
-    node.status(now).into_iter().map(with_age).collect()
+    let members = node.status(now);
+    let lagging =
+        members.iter().filter(|it| node.is_lagging(it)).map(|it| it.entry.node.0).collect();
+    (members.into_iter().map(with_age).collect(), lagging)
 }
 
 fn node_status(status: NodeStatus) -> v1::NodeStatus {

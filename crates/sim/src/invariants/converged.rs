@@ -67,6 +67,9 @@ fn agrees(view: View<'_>, at: usize) -> Result<(), String> {
     let statuses = node.status(Timestamp::default());
     for (other, host) in view.present().filter(|(other, _)| *other != at) {
         let Some(peer) = statuses.iter().find(|status| status.entry.node == host.id) else {
+            if node.control().omits_replicas() && host.role == node::Role::Replica {
+                continue;
+            }
             return Err(format!("host {at} does not know host {other}"));
         };
         let compared = node.vector().is_empty() || peer.digest != DigestState::Unknown;

@@ -6,7 +6,9 @@
 use sim::{
     Choice::{Deadline, Default},
     direction::{
-        Direction::{Activate, ProfileLease, ProposeBarrier, RepeatLease, WaitForAll},
+        Direction::{
+            Activate, ProfileLease, ProposeBarrier, RepeatLease, RequireStable, WaitForAll,
+        },
         RaftLink::{Direct, Mute},
     },
     plan::Step,
@@ -145,6 +147,20 @@ fn old_proof_needs_old_terms() {
     waiting.direct(RepeatLease(3, 0)).raft(&[3], Direct).settle().check();
 }
 
+/// The replica hears the epoch of a writer's removal, but not the removal.
+#[test]
+fn skip_needs_shared_epoch() {
+    let heard = Script::new(3, 1).choose(Default).lag(&[2, 3]).connect(&[&[0, 1, 3], &[2, 3]]);
+    heard.remove(2).connect(&[&[0, 1], &[2, 3]]).revoke().check();
+}
+
+/// Host 1 waits, and its view omits host 2.
+#[test]
+fn wait_needs_fleet() {
+    let written = Script::new(1, 2).choose(Default).connect(&[&[0, 1]]).write(0);
+    written.direct(WaitForAll(1)).outlast_lease().check();
+}
+
 #[test]
 fn stable_needs_every_member() {
     Script::new(2, 0).settle().connect(&[]).lag(&[1]).write(0).pause(RAFT_MS).write(1).check();
@@ -203,6 +219,32 @@ fn lost_cut_is_replaced() {
     let agreed = held.raft(&[0, 1], Direct).pause(RAFT_MS).step(Step::Destroy { at: 2 });
     // `keep` is a seed. With this one, the write under way does not reach the disk.
     agreed.step(Step::Crash { at: 1, keep: 1, down_ms: 1 }).settle().check();
+}
+
+#[test]
+fn stable_omits_replicas() {
+    let absent = Script::new(1, 1).choose(Default).connect(&[]).write(0);
+    absent.settle().direct(RequireStable(0)).check();
+}
+
+/// The replica gets a snapshot, and then a write of host 2, whose removal it has missed.
+#[test]
+fn snapshot_needs_barrier() {
+    let collected = collected_without_a_writer_and_a_replica(&[&[0, 1]]);
+    collected.connect(&[&[0, 1, 3]]).settle().connect(&[&[0, 1], &[2, 3]]).settle().check();
+}
+
+/// The replica has a write of host 2. It reaches only host 0, so it cannot tell that it is stranded.
+#[test]
+fn merge_needs_cut() {
+    let collected = collected_without_a_writer_and_a_replica(&[&[0, 1], &[2, 3]]);
+    collected.raft(&[3], Direct).pause(RAFT_MS).connect(&[&[0, 1], &[0, 3]]).settle().check();
+}
+
+/// Host 2 writes and is removed. Neither it nor the replica, host 3, hears of that.
+fn collected_without_a_writer_and_a_replica(groups: &[&[usize]]) -> Script {
+    let chosen = Script::new(3, 1).with_short_logs().choose(Default).write(0).pause(RAFT_MS);
+    chosen.lag(&[2, 3]).connect(groups).write(2).remove(2).outrun_log()
 }
 
 /// Host 3 becomes an active writer while it reaches only the fenced replica, host 2.

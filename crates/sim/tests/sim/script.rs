@@ -39,6 +39,12 @@ impl Script {
         script.raft(&Vec::from_iter(0..hosts), RaftLink::Direct).pause(RAFT_MS)
     }
 
+    /// The writers keep no log for a node that is behind.
+    pub(crate) fn with_short_logs(mut self) -> Self {
+        self.plan.seed = 3;
+        self
+    }
+
     pub(crate) fn step(mut self, step: Step) -> Self {
         self.plan.steps.push((self.now_ms, step));
         self
@@ -100,6 +106,14 @@ impl Script {
     pub(crate) fn write(self, at: usize) -> Self {
         let random = self.now_ms;
         self.step(Step::Flood { at, calls: 1, random }).pause(100)
+    }
+
+    /// Host 0 writes until the writers have collected, taken snapshots and trimmed their logs.
+    pub(crate) fn outrun_log(self) -> Self {
+        (0..3).fold(self, |script, _| {
+            let random = script.now_ms;
+            script.step(Step::Flood { at: 0, calls: 40, random }).pause(3_000)
+        })
     }
 
     /// Host 0 writes, and waits for all serving nodes while a lease passes.

@@ -46,7 +46,7 @@ impl Leases {
         let counts = state.are_linked(node, writer)
             && (!state.roster().stopped.has(writer) || self.replies_without_lease(node))
             && (!state.newcomers.has(writer) || !self.has(Rule::NewcomerIsNoWitness))
-            && (epoch <= state.view(node).epoch || !self.has(Rule::ReplyNeedsRoster));
+            && (epoch <= state.epoch(node) || !self.has(Rule::ReplyNeedsRoster));
         counts.then_some(epoch)
     }
 
@@ -95,7 +95,8 @@ impl Leases {
             let counts = |proof: Proof| proof.epoch >= since && proof.is_fresh >= must_be_fresh;
             self.witnesses(state, counts).len() >= needed
         };
-        let epoch = (least..=view.epoch).take_while(|epoch| suffice(*epoch, false)).last();
+        let epochs = least..=state.epoch(self.subject);
+        let epoch = epochs.take_while(|epoch| suffice(*epoch, false)).last();
         let earlier = state.by_majority.filter(|_| view.enforced == Terms::Majority);
         state.by_majority =
             epoch.map(|epoch| Proof { epoch, is_fresh: suffice(least, true) }).or(earlier);

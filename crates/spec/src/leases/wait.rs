@@ -45,6 +45,7 @@ impl Leases {
     /// `standing`, `departing` and `may_still_serve`
     pub(super) fn succeed(&self, state: &mut State) -> Option<()> {
         let view = state.view(WAITER);
+        (view.epoch == state.epoch(WAITER) || !self.has(Rule::WaitNeedsFleet)).then_some(())?;
         let named = view.departing().filter(|node| {
             self.promise_of(view, node) == Terms::NoLease || self.is_follower(state, view, node)
         });
@@ -60,7 +61,7 @@ impl Leases {
 
     /// Returns the holders whose report does not stop the wait with a newer roster.
     fn reached(&self, state: &State) -> Set {
-        let epoch = state.view(WAITER).epoch;
+        let epoch = state.epoch(WAITER);
         let is_known = |node: usize| state.reports[node] <= epoch;
         state.holders.filter(|node| is_known(node) || !self.has(Rule::WaitNeedsNewestRoster))
     }
@@ -85,6 +86,6 @@ impl Leases {
         let mut removed = view.departing().and(self.writers).iter();
         self.has(Rule::FollowerIsNotFenced)
             && self.promise_of(view, node) == Terms::One
-            && removed.any(|writer| state.view(node).epoch < view.changed[writer])
+            && removed.any(|writer| state.epoch(node) < view.changed[writer])
     }
 }

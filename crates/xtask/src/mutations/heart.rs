@@ -142,8 +142,8 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     Mutation {
         name: "a wait settles on a roster that is known to be old",
         file: "crates/replication/src/wait.rs",
-        from: "if self.newer_roster().is_some() {",
-        to: "if self.newer_roster().is_some_and(|(_, epoch)| epoch == 0) {",
+        from: "is_some_and(|wait| self.knows_members(&wait.request))",
+        to: "is_some_and(|wait| wait.request.deadline_ms > 0)",
         caught_by: "-p replication --test it whom_only_a_newer_roster_has",
     },
     Mutation {
@@ -156,7 +156,7 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     Mutation {
         name: "a settled wait says yes at a roster that is known to be old",
         file: "crates/replication/src/wait.rs",
-        from: "if self.newer_roster().is_none() => {",
+        from: "if self.knows_members(request) => {",
         to: "if !first.is_empty() => {",
         caught_by: "-p replication --test it a_yes_waits_for_the_newest_roster",
     },

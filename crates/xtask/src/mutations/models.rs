@@ -50,8 +50,8 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     Mutation {
         name: "a wait ignores a writer's newer roster",
         file: "crates/replication/src/wait.rs",
-        from: "*epoch > self.roster.epoch).max_by_key",
-        to: "*epoch == u64::MAX).max_by_key",
+        from: "filter(|(_, epoch)| *epoch > self.roster.epoch)",
+        to: "filter(|(_, epoch)| *epoch == u64::MAX)",
         caught_by: plan!("wait_needs_newest_roster"),
     },
     Mutation {
@@ -160,6 +160,20 @@ pub(super) const MUTATIONS: &[Mutation] = &[
         caught_by: plan!("old_proof_needs_old_terms"),
     },
     Mutation {
+        name: "a replica skips a change of the writers",
+        file: "crates/replication/src/fleet.rs",
+        from: "(1..=self.roster.epoch).contains",
+        to: "(1..=u64::MAX).contains",
+        caught_by: plan!("skip_needs_shared_epoch"),
+    },
+    Mutation {
+        name: "a replica's wait omits the other replicas",
+        file: "crates/replication/src/wait.rs",
+        from: "(self.knows_fleet() || !self.needs_fleet(request))",
+        to: "(self.knows_fleet() || request.deadline_ms > 0)",
+        caught_by: plan!("wait_needs_fleet"),
+    },
+    Mutation {
         name: "a transaction that one member has is stable",
         file: "crates/replication/src/stability.rs",
         from: "crdt::meet(&durable);",
@@ -222,6 +236,27 @@ pub(super) const MUTATIONS: &[Mutation] = &[
         from: "cut.get(&node) < newest.cut.get(&node)",
         to: "cut.get(&node) > newest.cut.get(&node)",
         caught_by: plan!("lost_cut_is_replaced"),
+    },
+    Mutation {
+        name: "a barrier waits for an absent replica",
+        file: "crates/replication/src/stability.rs",
+        from: "!self.is_in_fleet(*node)",
+        to: "self.roster.has(*node)",
+        caught_by: plan!("stable_omits_replicas"),
+    },
+    Mutation {
+        name: "a replica takes a snapshot from after its control state",
+        file: "crates/node/src/snapshot.rs",
+        from: "state.collected() > barrier.number",
+        to: "state.collected() == u64::MAX",
+        caught_by: plan!("snapshot_needs_barrier"),
+    },
+    Mutation {
+        name: "a replica merges a removed writer's lost writes with a snapshot",
+        file: "crates/node/src/snapshot.rs",
+        from: "*seq > known",
+        to: "*seq > known.max(u64::MAX - 1)",
+        caught_by: plan!("merge_needs_cut"),
     },
 ];
 

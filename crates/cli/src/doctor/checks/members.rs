@@ -10,7 +10,7 @@ use super::{
     CHECK_LINKS, Check, Finding, Level, SILENT_MS, SYNC_CLOCK, Survey, far_clock, grade, is_up,
     is_writer, list, safety,
 };
-use crate::{Error, Exit, exit::cause};
+use crate::{Error, Exit, exit::cause, status::has_address};
 
 const READ_READINESS: &str = "read the node's `/readyz` and its log, and check its disk";
 const STOP_FOREIGN: &str = "take that node out of every load balancer and stop it; to make it a \
@@ -46,7 +46,12 @@ fn without_report(status: &Status) -> (Level, String, &'static str) {
 fn without_view(survey: &Survey, entry: &RosterEntry) -> (Level, String, &'static str) {
     let (node, address) = (entry.node, &entry.grpc_address);
     let (error, is_up) = (survey.failures.get(address), is_up(survey, node));
-    let failure = error.map_or_else(|| format!("another node answers at {address}"), cause);
+    let failure = match error.filter(|_| has_address(entry)) {
+        Some(error) => cause(error),
+        None if survey.relay_for(entry).is_some() => "it does not answer its writer".to_owned(),
+        None if has_address(entry) => format!("another node answers at {address}"),
+        None => "it has no address, and no stream to a writer".to_owned(),
+    };
     let refusal = error.filter(|error| matches!(error, Error::Refused(_)));
     let problem = |detail: String, action| (Level::Problem, detail, action);
     if safety::is_forked(survey, node) {

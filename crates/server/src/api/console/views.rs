@@ -16,7 +16,16 @@ use crate::service::access::differences;
 const SILENT_AFTER_MS: u64 = 5_000;
 
 pub(super) fn status(reply: v1::GetStatusReply) -> Value {
-    let members = reply.nodes.iter().filter_map(|member| {
+    let summary = cli_common::fleet::summarize(&reply);
+    let listed =
+        summary.as_ref().map_or_else(|| reply.nodes.iter().collect(), |it| it.listed.clone());
+    let regions = summary.iter().flat_map(|it| &it.regions).map(|(name, it)| {
+        json!({ "name": name, "replicas": it.replicas, "lagging": it.lagging, "lag": it.lag_max })
+    });
+    let is_member =
+        |it: &&v1::NodeStatus| it.entry.iter().any(|it| it.state() != v1::NodeState::Removed);
+    let all = reply.nodes.iter().filter(is_member);
+    let members = listed.into_iter().filter_map(|member| {
         let entry =
             member.entry.as_ref().filter(|entry| entry.state() != v1::NodeState::Removed)?;
         Some(json!({
@@ -38,6 +47,10 @@ pub(super) fn status(reply: v1::GetStatusReply) -> Value {
         "term": reply.term,
         "stalled": reply.control_plane_stalled,
         "members": members.collect::<Value>(),
+        "count": all.clone().count(),
+        "reachable": all.filter(|it| it.heard_ms <= SILENT_AFTER_MS).count(),
+        "fleet": regions.collect::<Value>(),
+        "unlisted": summary.as_ref().map_or(0, |it| it.unlisted),
     })
 }
 

@@ -114,7 +114,9 @@ impl Joins {
         let certificate = certificate.map_err(|error| Status::internal(error.to_string()))?;
         tracing::info!(node = added.node, region = added.region, "a node joins");
         let roster = self.guard.cluster.core.peek(|node| {
-            let present = node.control().present();
+            let is_needed =
+                |it: &&node::RosterEntry| it.role == node::Role::Writer || it.node.0 == added.node;
+            let present = node.control().present().filter(is_needed);
             present.map(node::RosterEntry::to_message).collect()
         });
         Ok(v1::JoinReply {

@@ -250,7 +250,7 @@ fn latest(node: &Node) -> Result<v1::LatestReply, &'static str> {
     }
     // No answer has left before this covered it.
     let durable = Some(transaction::encode_vector(node.durable()));
-    Ok(v1::LatestReply { durable, epoch: node.control().epoch() })
+    Ok(v1::LatestReply { durable, epoch: node.control().shared_epoch() })
 }
 
 /// Derives a signing key. That there is none is said only from a state that has all the asker has:

@@ -42,7 +42,7 @@ use crate::{
         listener::Proxies,
     },
     authz::checks::Checks,
-    cluster::{backup, discovery::Discovery, raft_peers, streams::Streams},
+    cluster::{backup, discovery::Discovery, fleet::FleetCalls, raft_peers, streams::Streams},
     observability::metrics::Listener,
     runtime::shutdown::Stop,
     service::operations::Resources,
@@ -114,6 +114,7 @@ pub(crate) async fn serve(
         .layer(operations)
         .add_service(known(cluster.control.service(peers)))
         .add_service(known(replication))
+        .add_service(known(FleetCalls::server(cluster.clone(), stop.clone())))
         .add_service(for_clients!(super::changes::server(own())))
         .add_service(health.max_decoding_message_size(PUBLIC_BYTES_MAX).accept_compressed(Gzip))
         .add_service(current.max_decoding_message_size(PUBLIC_BYTES_MAX))

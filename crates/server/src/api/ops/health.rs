@@ -6,7 +6,10 @@ use store::StoreHandle;
 
 use super::Condition;
 use crate::{
-    audit::Audit, cluster::Cluster, engine::vitals::Stall, observability::metrics::Metrics,
+    audit::Audit,
+    cluster::Cluster,
+    engine::vitals::Stall,
+    observability::metrics::{Metrics, Peer},
 };
 
 pub(crate) fn conditions(
@@ -95,22 +98,37 @@ pub(crate) fn refresh_gauges(cluster: &Cluster, store: &StoreHandle) {
     metrics.raft_last.set(raft.last_index);
     metrics.raft_applied.set(raft.applied_index);
     metrics.raft_voters.set(u64::try_from(raft.voters.len()).unwrap_or(u64::MAX));
-    let status = cluster.core.peek(|node| node.status(cluster.core.now())).unwrap_or_default();
-    let others = status.into_iter().filter(|status| status.entry.node.0 != cluster.local.node);
-    // A replica does not follow other replicas, and a series for each pair would be quadratic.
-    let is_writer = cluster.local.role == crate::config::Role::Writer;
-    let others = others.filter(|status| is_writer || status.entry.role == node::Role::Writer);
-    others.for_each(|status| refresh_peer(metrics, &status));
+    let _stopping = cluster.core.peek(|node| refresh_peers(metrics, node, cluster.core.now()));
 }
 
-fn refresh_peer(metrics: &Metrics, status: &node::NodeStatus) {
-    let peer = crate::observability::metrics::Peer { peer: status.entry.node.0 };
-    if status.entry.state == node::NodeState::Removed {
-        metrics.lag.remove(&peer);
-        metrics.connected.remove(&peer);
-        metrics.silence.remove(&peer);
-        metrics.diverged.remove(&peer);
-        return;
+fn refresh_peers(metrics: &Metrics, node: &node::Node, now: model::Timestamp) {
+    // A replica does not follow other replicas, and a series for each pair would be quadratic.
+    let is_writer = node.control().node(node.id()).is_some_and(|it| it.role == node::Role::Writer);
+    let mut others = if is_writer { node.status(now) } else { node.writers_status(now) };
+    others.retain(|it| it.entry.node != node.id() && it.entry.state != node::NodeState::Removed);
+    let (signals, current) = (&metrics.signals, others.iter().map(|it| it.entry.node.0).collect());
+    let mut peers = signals.peers.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
+    for &peer in std::mem::replace(&mut *peers, current).difference(&peers) {
+        for family in [&metrics.lag, &metrics.connected, &metrics.diverged, &signals.lagging] {
+            family.remove(&Peer { peer });
+        }
+        metrics.silence.remove(&Peer { peer });
+    }
+    others.iter().for_each(|status| refresh_peer(metrics, status, node.is_lagging(status)));
+    let replicas = others.iter().filter(|it| it.entry.role == node::Role::Replica);
+    signals.replicas.set(replicas.clone().count() as u64);
+    signals.replicas_connected.set(replicas.filter(|it| it.connected).count() as u64);
+    let (running, waiting) = node.snapshot_transfers();
+    signals.transfers.set(running as u64);
+    signals.transfers_waiting.set(waiting as u64);
+}
+
+fn refresh_peer(metrics: &Metrics, status: &node::NodeStatus, is_lagging: bool) {
+    let peer = Peer { peer: status.entry.node.0 };
+    if is_lagging {
+        metrics.signals.lagging.get_or_create(&peer).set(1);
+    } else {
+        metrics.signals.lagging.remove(&peer);
     }
     let silence = Duration::from_millis(status.heard_ms).as_secs_f64();
     let diverged = status.digest == node::DigestState::Different;

@@ -172,8 +172,7 @@ async fn open(
         let batches = audit.searcher.clone().export(account, lookup.clone()).ok_or(Gap::Busy)?;
         return Ok(ReceiverStream::new(batches).map(Ok).boxed());
     }
-    let target = cluster.target(member.node, member.grpc_address.clone());
-    let channel = rpc::client::connect(&target).await.map_err(|_| Gap::Unreachable)?;
+    let channel = cluster.connect(member).await.map_err(|_| Gap::Unreachable)?;
     let request = v1::ExportTrailRequest { account: account.number(), lookup: lookup.to_json() };
     let batches = DownloadsClient::new(channel).export_trail(request).await.map_err(|status| {
         if status.code() == tonic::Code::ResourceExhausted { Gap::Busy } else { Gap::of(&status) }

@@ -117,7 +117,7 @@ pub async fn prefetch(authenticator: Arc<Authenticator>, keys_max: usize, mut st
             store,
             keys_max,
             // The roster epoch also covers the removal of a profile.
-            profile_epoch: current.0.epoch(),
+            profile_epoch: current.0.shared_epoch(),
             days: 0..0,
             scopes: KeyScopes::default(),
             position: None,

@@ -167,7 +167,8 @@ impl Renewer {
         let Cluster { core, control, .. } = &*self.cluster;
         let mut writers = self.writers();
         if !control.is_stalled() {
-            let members = core.peek(|node: &Node| node.status(core.now())).unwrap_or_default();
+            let members =
+                core.peek(|node: &Node| node.writers_status(core.now())).unwrap_or_default();
             for member in members.iter().filter(|member| member.connected) {
                 writers.retain(|writer| writer.node != member.entry.node);
             }

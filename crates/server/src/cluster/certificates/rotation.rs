@@ -3,11 +3,7 @@
 use std::sync::Arc;
 
 use node::{ControlState, control::CERTIFICATES_LEVEL};
-use rpc::{
-    client::{Target, connect},
-    tls::certificate_hash,
-    v1::renewal_client::RenewalClient,
-};
+use rpc::{tls::certificate_hash, v1::renewal_client::RenewalClient};
 use tokio::{task::JoinSet, time::timeout};
 use wire::v1;
 
@@ -53,8 +49,8 @@ pub(crate) async fn survey(cluster: &Arc<Cluster>, state: &ControlState) -> v1::
     let (ca, history) = (state.ca_certificate(), state.ca_history());
     let mut calls = JoinSet::new();
     for entry in state.present().filter(|entry| entry.node.0 != cluster.local.node) {
-        let (node, target) = (entry.node.0, cluster.target(entry.node, entry.grpc_address.clone()));
-        let call = timeout(cluster.control.call_timeout(), ask(target, ca.to_vec()));
+        let (node, asked) = (entry.node.0, ask(cluster.clone(), entry.clone(), ca.to_vec()));
+        let call = timeout(cluster.call_timeout_for(entry.node), asked);
         calls.spawn(async move {
             match call.await.unwrap_or_else(|_| Err("no answer in time".to_owned())) {
                 Ok(report) => v1::NodeCertificate { node, error: String::new(), ..report },
@@ -92,8 +88,12 @@ pub(crate) fn describe(cluster: &Cluster, ca: &[u8]) -> v1::NodeCertificate {
     }
 }
 
-async fn ask(target: Target, ca_certificate: Vec<u8>) -> Result<v1::NodeCertificate, String> {
-    let mut client = RenewalClient::new(connect(&target).await.map_err(|error| error.to_string())?);
+async fn ask(
+    cluster: Arc<Cluster>,
+    member: node::RosterEntry,
+    ca_certificate: Vec<u8>,
+) -> Result<v1::NodeCertificate, String> {
+    let mut client = RenewalClient::new(cluster.connect(&member).await?);
     let reply =
         client.describe_certificate(v1::DescribeCertificateRequest { ca_certificate }).await;
     reply.map(tonic::Response::into_inner).map_err(|status| reason(&status))

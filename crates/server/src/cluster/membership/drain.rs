@@ -129,7 +129,7 @@ pub async fn leave(
         return Ok(Err(error.to_string()));
     }
     cluster.core.input(Input::Leave { epoch }).await?;
-    let heard = |node: &Node| node.is_leaving_under(epoch) || node.control().epoch() > epoch;
+    let heard = |node: &Node| node.is_leaving_under(epoch) || node.control().shared_epoch() > epoch;
     cluster.core.until(heard).await?;
     Ok(Ok(cluster.core.read(|node| node.vector().clone()).await?.0))
 }

@@ -83,7 +83,7 @@ fn strangers(node: &Node, cluster: &Cluster) -> Vec<Writer> {
         return Vec::new();
     }
     let present = node.control().writers().map(|entry| entry.node).collect::<Vec<_>>();
-    let strangers = node.status(cluster.core.now()).into_iter().filter(|status| {
+    let strangers = node.writers_status(cluster.core.now()).into_iter().filter(|status| {
         let other = status.entry.node != node.id() && !status.connected;
         other && present.contains(&status.entry.node)
     });

@@ -89,8 +89,9 @@ pub(crate) async fn warn_if_unreached(cluster: Arc<Cluster>, address: String) {
     let mut looks = 0_u64;
     loop {
         sleep(LOOK_EVERY).await;
-        let is_unreached =
-            cluster.control.is_stalled() && cluster.core.peek(reaches_writers).unwrap_or(false);
+        let is_unreached = !cluster.control.is_follower()
+            && cluster.control.is_stalled()
+            && cluster.core.peek(reaches_writers).unwrap_or(false);
         looks = if is_unreached { looks + 1 } else { 0 };
         if looks == 2 {
             tracing::warn!(

@@ -162,7 +162,7 @@ impl Watch {
 /// When the node is stopping.
 pub fn agree_without(cluster: &Cluster, removed: u32) -> Result<Result<(), String>, Stopping> {
     let (me, voters) = (cluster.local.node, cluster.control.metrics().voters);
-    let nodes = cluster.core.peek(|node| node.status(clock::wall()))?;
+    let nodes = cluster.core.peek(|node| node.writers_status(clock::wall()))?;
     let connected: BTreeSet<u32> = nodes
         .iter()
         .filter(|status| status.connected || status.entry.node.0 == me)

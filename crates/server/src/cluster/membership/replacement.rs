@@ -38,7 +38,10 @@ pub async fn retire_predecessor(
     let members = cluster.core.peek(|node| node.status(cluster.core.now()));
     for member in members.map_err(|error| error.to_string())? {
         let (entry, node) = (&member.entry, member.entry.node.0);
-        if entry.grpc_address != address || entry.state == NodeState::Removed {
+        if entry.grpc_address != address
+            || !entry.has_address()
+            || entry.state == NodeState::Removed
+        {
             continue;
         }
         // A replica chooses its own address, and must not block a writer's replacement with it.
@@ -67,7 +70,10 @@ pub async fn retire_predecessor(
     // A writer that has lost its address may still renew leases over its open streams. A restored
     // cluster may use the old cluster's addresses in another network.
     let is_replaced = |it: &&RosterEntry| {
-        it.role == Role::Replica && it.grpc_address == address && !it.predates_restore()
+        it.role == Role::Replica
+            && it.grpc_address == address
+            && it.has_address()
+            && !it.predates_restore()
     };
     let evicted = rules.0.may_still_serve().find(is_replaced);
     if let Some(entry) = evicted {
@@ -173,7 +179,7 @@ pub async fn watch_seeds(
 fn is_alone(cluster: &Cluster) -> bool {
     let alone = cluster.core.peek(|node| {
         let is_only_writer = node.control().writers().map(|entry| entry.node).eq([node.id()]);
-        let has_stream = node.status(cluster.core.now()).iter().any(|member| {
+        let has_stream = node.writers_status(cluster.core.now()).iter().any(|member| {
             member.connected && member.entry.role == Role::Writer && member.entry.node != node.id()
         });
         !is_only_writer && !has_stream && node.fenced().is_none()

@@ -14,7 +14,7 @@ use std::{
 use crdt::{Dot, NodeId, VersionVector, advance, covers, dominates};
 use identity::merge::conflict::{Review, ReviewedWrite};
 use node::{Input, Node, Role, RosterEntry};
-use rpc::{MESSAGE_BYTES_MAX, client::connect, v1::member_client::MemberClient};
+use rpc::{MESSAGE_BYTES_MAX, v1::member_client::MemberClient};
 use sha2::{Digest as _, Sha256};
 use thiserror::Error;
 use tokio::time::timeout;
@@ -195,11 +195,10 @@ async fn fetch(
         let best = members.into_iter().max_by_key(|it| it.durable.get(&after.actor));
         best.filter(|it| it.durable.get(&after.actor) > after.counter).map(|it| it.entry)
     })?;
-    let Some(RosterEntry { node: replica, grpc_address, .. }) = best else { return Ok(None) };
+    let Some(entry @ RosterEntry { node: replica, .. }) = best else { return Ok(None) };
     let unread = |why: &str| UnsharedError::Unread(replica, why.to_owned());
     let call = async {
-        let channel = connect(&cluster.target(replica, grpc_address)).await;
-        let channel = channel.map_err(|error| unread(&error.to_string()))?;
+        let channel = cluster.connect(&entry).await.map_err(|error| unread(&error))?;
         let mut client = MemberClient::new(channel).max_decoding_message_size(MESSAGE_BYTES_MAX);
         let request = v1::ReadTransactionsRequest { origin: after.actor.0, after: after.counter };
         client

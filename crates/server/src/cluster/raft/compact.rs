@@ -9,6 +9,10 @@ const SNAPSHOT_WITHIN: Duration = Duration::from_secs(10);
 impl<M> ControlPlane<M> {
     /// Takes a snapshot, and tells Raft to delete the entries that were applied before the call.
     pub(crate) async fn compact(&self) -> Result<(), String> {
+        // Each view replaces all earlier data.
+        if self.follower.is_on() {
+            return Ok(());
+        }
         let raft = &self.local.raft;
         let applied = raft.metrics().borrow().last_applied;
         let index = applied.ok_or("Raft has applied no entry")?.index;

@@ -69,9 +69,27 @@ pub(crate) struct Machine<M> {
     last_applied: Option<LogId>,
     membership: Membership,
     snapshots: Snapshots,
-    published: watch::Sender<Arc<M>>,
-    /// The published state, with the index of its last entry.
-    pub(super) indexed: watch::Sender<(u64, Arc<M>)>,
+    pub(super) published: Published<M>,
+}
+
+/// The newest state, for the node's tasks.
+#[derive(Clone)]
+pub(super) struct Published<M> {
+    state: watch::Sender<Arc<M>>,
+    /// The same state, with its last entry.
+    pub(super) indexed: watch::Sender<(Option<LogId>, Arc<M>)>,
+}
+
+impl<M> Published<M> {
+    pub(super) fn position(&self) -> Option<LogId> {
+        self.indexed.borrow().0
+    }
+
+    pub(super) fn send(&self, position: Option<LogId>, state: M) {
+        let state = Arc::new(state);
+        self.indexed.send_replace((position, Arc::clone(&state)));
+        self.state.send_replace(state);
+    }
 }
 
 impl<M: ControlMachine> Machine<M> {
@@ -82,11 +100,12 @@ impl<M: ControlMachine> Machine<M> {
     ) -> io::Result<(Self, watch::Receiver<Arc<M>>)> {
         let snapshots = Snapshots { disk: Disk::new(store), newest: Arc::new(Mutex::new(None)) };
         let stored: Option<Stored> = snapshots.disk.value(SNAPSHOT).await?;
-        let (published, watch) = watch::channel(Arc::new(empty.clone()));
-        let indexed = watch::Sender::new((0, watch.borrow().clone()));
+        let (state, watch) = watch::channel(Arc::new(empty.clone()));
+        let indexed = watch::Sender::new((None, watch.borrow().clone()));
+        let published = Published { state, indexed };
         let membership = Membership::default();
         let mut machine =
-            Self { machine: empty, last_applied: None, membership, snapshots, published, indexed };
+            Self { machine: empty, last_applied: None, membership, snapshots, published };
         if let Some(Stored { meta, state }) = stored {
             *machine.snapshots.newest.lock().await = meta.last_log_id;
             machine.take(meta, &state)?;
@@ -103,10 +122,7 @@ impl<M: ControlMachine> Machine<M> {
     }
 
     fn publish(&self) {
-        let (index, state) =
-            (self.last_applied.map_or(0, |id| id.index), Arc::new(self.machine.clone()));
-        self.indexed.send_replace((index, Arc::clone(&state)));
-        self.published.send_replace(state);
+        self.published.send(self.last_applied, self.machine.clone());
     }
 }
 

@@ -2,7 +2,7 @@
 //!
 //! [`ControlPlane`] starts Raft on the node's store, takes commands wherever the leader is, and
 //! shows the newest state. Raft's configuration follows the roster in that state by itself
-//! (`members`).
+//! (`members`). From feature level 5, a read replica runs no Raft (`follower`).
 //!
 //! **Invariants.** A command that was answered is committed: a majority of the voters has it on
 //! disk. openraft's types do not leave this module, its messages come and go only over mutual TLS
@@ -15,6 +15,7 @@
 mod codec;
 mod compact;
 mod disk;
+mod follower;
 mod handover;
 mod in_flight;
 mod keeper;
@@ -25,6 +26,7 @@ mod moves;
 mod network;
 pub(crate) mod offline;
 mod progress;
+mod propose;
 mod replicas;
 mod restart;
 mod service;
@@ -50,7 +52,6 @@ use openraft::{
     error::{ClientWriteError, Fatal, InitializeError, RaftError},
 };
 use rpc::{
-    client,
     node_tls::{Credentials, NodeTls},
     tls::Identity,
     v1::raft_server::RaftServer,
@@ -62,14 +63,13 @@ use tokio::{
     task::JoinHandle,
     time::Instant,
 };
-use tonic::{Code, Request};
 use wire::{Message as _, v1};
 
 use self::{
     keeper::keep_members,
     log::LogStore,
     machine::Machine,
-    network::{Network, limited},
+    network::Network,
     types::{Command, Raft, RaftId, RaftNode},
 };
 pub use self::{
@@ -88,12 +88,8 @@ const MESSAGE_ENTRIES_MAX: u64 = 48;
 const SNAPSHOT_PIECE_BYTES: u64 = 2 << 20;
 const SNAPSHOT_AFTER_ENTRIES: u64 = 5000;
 const INSTALL_SNAPSHOT_TIMEOUT_MS: u64 = 5000;
-/// How long a leader that fell waits for the next one to settle what it wrote.
-const FALLEN_LEADER_GRACE: Duration = Duration::from_secs(1);
 /// For how many election timeouts a leader is shown as one while no majority answers it.
 const ELECTIONS_UNHEARD_MAX: u64 = 3;
-/// How long to wait for news of the leader before a command is asked for again.
-const ASK_AGAIN_AFTER: Duration = Duration::from_millis(200);
 /// What a node answers that is asked to write and does not lead.
 const NOT_LEADER: &str = "this node does not lead the control plane";
 
@@ -217,7 +213,7 @@ pub struct ControlPlane<M> {
     local: Local,
     network: Network,
     state: watch::Receiver<Arc<M>>,
-    indexed: watch::Receiver<(u64, Arc<M>)>,
+    follower: follower::Follower<M>,
     /// How long ago a majority may have answered a leader.
     unheard_ms_max: u64,
     stop: watch::Sender<bool>,
@@ -235,11 +231,13 @@ impl<M: ControlMachine> ControlPlane<M> {
         let Start { node, cluster_id, ca_certificate, identity, store, machine, timing } = start;
         let me = RaftId::from(node);
         let (mut machine, state) = Machine::open(store.clone(), machine).await?;
-        let indexed = machine.indexed.subscribe();
+        let disk = disk::Disk::new(store.clone());
+        let follower = follower::Follower::new(disk, machine.published.clone());
         let mut log = LogStore::new(store.clone());
         let known = StorageHelper::new(&mut log, &mut machine).get_membership().await;
         let known = known.map_err(|error| StartError::Raft(error.to_string()))?;
         let voters: Vec<RaftId> = known.effective().voter_ids().collect();
+        let has_view = voters.is_empty() && follower.published.position().is_some();
         let floor = restart::distrust_log(store, me, &voters).await?;
         let config = config(&cluster_id, timing, rank(me, &voters))?;
         let ca_pem = crate::crypto::pki::to_pem(&ca_certificate);
@@ -270,7 +268,21 @@ impl<M: ControlMachine> ControlPlane<M> {
             }
         })));
         let handover_turn = Mutex::default();
-        Ok(Self { me, local, network, state, indexed, unheard_ms_max, stop, keeper, handover_turn })
+        let control = Self {
+            me,
+            local,
+            network,
+            state,
+            follower,
+            unheard_ms_max,
+            stop,
+            keeper,
+            handover_turn,
+        };
+        if has_view {
+            control.leave_raft().await;
+        }
+        Ok(control)
     }
 
     /// Makes this node the only voter of a new cluster; on a node that is in one, nothing.
@@ -292,144 +304,10 @@ impl<M: ControlMachine> ControlPlane<M> {
         RaftService::server(self.local.clone(), peers)
     }
 
-    /// Has a command applied, here or by way of the leader, within `limit`.
-    ///
-    /// # Errors
-    /// When it was not answered; [`ProposeError`] says whether it may still take effect.
-    pub async fn propose(
-        &self,
-        command: &v1::ControlCommand,
-        limit: Duration,
-    ) -> Result<v1::ControlReply, ProposeError> {
-        let bytes = command.encode_to_vec();
-        if bytes.len() > COMMAND_BYTES_MAX {
-            return Err(ProposeError::TooLarge { found: bytes.len() });
-        }
-        let deadline = Instant::now() + limit;
-        let mut metrics = self.local.raft.metrics();
-        let mut unconfirmed = false;
-        loop {
-            let leader = metrics.borrow_and_update().current_leader;
-            let asked = match leader {
-                Some(leader) if leader == self.me => {
-                    self.write_as_leader(bytes.clone(), deadline).await
-                }
-                Some(leader) if !self.is_stalled() => self.ask(leader, command, deadline).await,
-                Some(_) | None => self.ask_around(command, deadline).await,
-            };
-            match asked {
-                Err(ProposeError::NoLeader) => {}
-                Err(ProposeError::Unknown) if !command.request_id.is_empty() => unconfirmed = true,
-                answered => return answered,
-            }
-            // Whoever was asked does not lead, or does not say: an election tells more.
-            let again = deadline.min(Instant::now() + ASK_AGAIN_AFTER);
-            if let Ok(Err(_)) = tokio::time::timeout_at(again, metrics.changed()).await {
-                return Err(ProposeError::Stopped);
-            }
-            if metrics.borrow().running_state.is_err() {
-                return Err(ProposeError::Stopped);
-            }
-            if Instant::now() >= deadline {
-                return Err(if unconfirmed {
-                    ProposeError::Unknown
-                } else {
-                    ProposeError::NoLeader
-                });
-            }
-        }
-    }
-
-    /// Writes a command here. A leader that falls while it waits may never be told: whoever leads
-    /// next either commits the entry or replaces it, and may not reach this node.
-    async fn write_as_leader(
-        &self,
-        command: Vec<u8>,
-        deadline: Instant,
-    ) -> Result<v1::ControlReply, ProposeError> {
-        let mut metrics = self.local.raft.metrics();
-        let fallen = async {
-            let fell = metrics.wait_for(|metrics| metrics.current_leader != Some(self.me)).await;
-            drop(fell);
-            tokio::time::sleep(FALLEN_LEADER_GRACE).await;
-        };
-        tokio::select! {
-            written = self.local.write(command) => written,
-            () = fallen => Err(ProposeError::Unknown),
-            () = tokio::time::sleep_until(deadline) => Err(ProposeError::Unknown),
-        }
-    }
-
-    /// Asks every other node, the likely leaders first. A node that has moved or closed its
-    /// listener hears of no new leader, but must still announce its address or leave.
-    async fn ask_around(
-        &self,
-        command: &v1::ControlCommand,
-        deadline: Instant,
-    ) -> Result<v1::ControlReply, ProposeError> {
-        let mut others: Vec<RaftId> = {
-            let metrics = self.local.raft.metrics();
-            let metrics = metrics.borrow();
-            let nodes = metrics.membership_config.nodes();
-            nodes.map(|(id, _)| *id).filter(|id| *id != self.me).collect()
-        };
-        let (leader, voters) = (self.leader(), self.metrics().voters);
-        others.sort_by_key(|id| (!voters.contains(&node(*id)), leader == Some(node(*id))));
-        for other in others {
-            match self.ask(other, command, deadline).await {
-                Err(ProposeError::NoLeader) => {}
-                answered => return answered,
-            }
-        }
-        Err(ProposeError::NoLeader)
-    }
-
-    /// Asks another node, which should lead, to write a command.
-    async fn ask(
-        &self,
-        leader: RaftId,
-        command: &v1::ControlCommand,
-        deadline: Instant,
-    ) -> Result<v1::ControlReply, ProposeError> {
-        let address = (self.network.addresses)(leader).or_else(|| {
-            let metrics = self.local.raft.metrics();
-            let metrics = metrics.borrow();
-            let node = metrics.membership_config.membership().get_node(&leader);
-            node.map(|node| node.address.clone())
-        });
-        let target = self.network.target(leader, address.ok_or(ProposeError::NoLeader)?);
-        // Connected first: as long as nothing was sent, nothing can take effect.
-        let connect_by = deadline.min(Instant::now() + self.call_timeout());
-        let channel = tokio::time::timeout_at(connect_by, client::connect(&target)).await;
-        let Ok(Ok(channel)) = channel else { return Err(ProposeError::NoLeader) };
-        let request = Request::new(v1::ProposeRequest { command: Some(command.clone()) });
-        let mut client = limited(channel);
-        let mut metrics = self.local.raft.metrics();
-        let fallen = async {
-            let fell = metrics.wait_for(|metrics| metrics.current_leader != Some(leader)).await;
-            drop(fell);
-            tokio::time::sleep(FALLEN_LEADER_GRACE).await;
-        };
-        let answered = tokio::select! {
-            answered = tokio::time::timeout_at(deadline, client.propose(request)) => answered,
-            // Worth asking the next leader only if it can tell that it was asked before.
-            () = fallen, if !command.request_id.is_empty() => return Err(ProposeError::Unknown),
-        };
-        match answered {
-            Ok(Ok(reply)) => reply.into_inner().reply.ok_or(ProposeError::Unknown),
-            Ok(Err(status)) if status.code() == Code::FailedPrecondition => {
-                Err(ProposeError::NoLeader)
-            }
-            Ok(Err(status)) if status.code() == Code::PermissionDenied => {
-                Err(ProposeError::Forbidden)
-            }
-            Ok(Err(_)) | Err(_) => Err(ProposeError::Unknown),
-        }
-    }
-
     /// Returns the index of the last applied entry, and the state after it.
     pub(crate) fn applied(&self) -> (u64, Arc<M>) {
-        self.indexed.borrow().clone()
+        let (position, state) = self.position();
+        (position.index, state)
     }
 
     /// The newest state that is applied on this node.
@@ -439,11 +317,17 @@ impl<M: ControlMachine> ControlPlane<M> {
 
     /// Whom this node takes for the leader, be it that no majority answers: to propose something.
     pub fn leader(&self) -> Option<u32> {
+        if self.is_follower() {
+            return self.follower.metrics().leader;
+        }
         self.local.raft.metrics().borrow().current_leader.map(node)
     }
 
     /// How Raft is doing.
     pub fn metrics(&self) -> Metrics {
+        if self.is_follower() {
+            return self.follower.metrics();
+        }
         let metrics = self.local.raft.metrics();
         let metrics = metrics.borrow();
         let membership = metrics.membership_config.membership();
@@ -463,6 +347,9 @@ impl<M: ControlMachine> ControlPlane<M> {
 
     /// Returns true if this node sees no leader that can commit.
     pub fn is_stalled(&self) -> bool {
+        if self.is_follower() {
+            return self.follower.report().is_none_or(|report| report.is_stalled);
+        }
         let (now, limit) = (Instant::now().into(), Duration::from_millis(self.unheard_ms_max));
         self.metrics().leader.is_none()
             || !self.local.leads() && self.local.progress.is_stalled(now, limit)
@@ -493,17 +380,26 @@ impl<M: ControlMachine> ControlPlane<M> {
     /// because the store failed. Raft does not start again in this process.
     pub async fn stopped(&self) -> String {
         let mut metrics = self.local.raft.metrics();
-        match metrics.wait_for(|metrics| metrics.running_state.is_err()).await {
-            Ok(metrics) => match &metrics.running_state {
-                Err(fatal) => fatal.to_string(),
-                Ok(()) => Fatal::<RaftId>::Stopped.to_string(),
-            },
-            Err(_) => Fatal::<RaftId>::Stopped.to_string(),
+        let ended = metrics.wait_for(|metrics| metrics.running_state.is_err()).await;
+        let fatal = ended.ok().and_then(|metrics| metrics.running_state.clone().err());
+        if !self.is_follower() {
+            return fatal.unwrap_or(Fatal::Stopped).to_string();
         }
+        let mut failure = self.follower.failure.subscribe();
+        let failure = failure.wait_for(Option::is_some).await;
+        failure.ok().and_then(|why| why.clone()).unwrap_or_default()
     }
 
     /// Stops Raft on this node.
     pub async fn shutdown(&self) {
+        if self.is_follower() {
+            self.follower.failure.send_replace(Some(Fatal::<RaftId>::Stopped.to_string()));
+        } else {
+            self.stop_raft().await;
+        }
+    }
+
+    async fn stop_raft(&self) {
         self.stop.send_replace(true);
         if let Some(keeper) = self.keeper.lock().await.take()
             && let Err(error) = keeper.await

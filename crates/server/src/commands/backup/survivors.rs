@@ -10,7 +10,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use crdt::NodeId;
+use crdt::{NodeId, dominates};
 use identity::{FEATURE_LEVEL, Identity};
 use node::{ControlState, control::RestoreError};
 use store::Store;
@@ -69,11 +69,13 @@ pub(super) async fn merge(
     survivors: &[Survivor],
     keks: &[KeyEncryptionKey],
 ) -> Result<Saved, Error> {
-    let control = newest_control(survivors).await?;
+    let mut control = newest_control(survivors).await?;
     check_keys(&control, keks)?;
     let mut identity = Identity::default();
     for Survivor { path, local, store } in survivors {
-        let is_member = control.present().any(|member| member.node == NodeId(local.node));
+        let is_unlisted = control.omits_replicas() && control.node(NodeId(local.node)).is_none();
+        let is_member =
+            is_unlisted || control.present().any(|member| member.node == NodeId(local.node));
         if !is_member && local.is_newcomer {
             return Err(unusable(path, format!("node {} never finished joining", local.node)));
         }
@@ -89,11 +91,22 @@ pub(super) async fn merge(
         if node.is_mending() {
             return Err(unusable(path, "its state had diverged and was under repair"));
         }
-        if identity.state().vector().is_empty() {
-            identity = node.into_identity();
-        } else {
-            identity.absorb(node.into_identity());
+        // A replica that was away may hold items that the others have collected.
+        let other = node.into_identity();
+        if dominates(other.state().vector(), identity.state().vector()) {
+            identity = other;
+        } else if !dominates(identity.state().vector(), other.state().vector()) {
+            identity.absorb(other);
         }
+    }
+    if survivors.iter().all(|survivor| survivor.local.role == Role::Replica) {
+        control.limit_stable_to(identity.state().vector());
+    }
+    if control.omits_replicas() {
+        say(
+            "warning: this data does not list the other read replicas, so no wait will name them; \
+             stop all replicas of the old cluster",
+        );
     }
     for node in control.present().map(|member| member.node.0) {
         if !survivors.iter().any(|survivor| survivor.local.node == node) {
@@ -114,7 +127,7 @@ async fn newest_control(survivors: &[Survivor]) -> Result<ControlState, Error> {
     for Survivor { path, local: _, store } in survivors {
         let read = offline::read(store.handle(), Rules::default()).await;
         let (end, Rules(control)) = read.map_err(|error| unusable(path, error))?;
-        if end > newest_end {
+        if (end, !control.omits_replicas()) > (newest_end, !newest.omits_replicas()) {
             (newest_end, newest) = (end, control);
         }
     }

@@ -9,7 +9,7 @@ use store::StoreHandle;
 use super::{Host, ServerError, last_copy};
 use crate::{
     cluster::{
-        Cluster, backup, gc_barrier, keys,
+        Cluster, backup, fleet, gc_barrier, keys,
         membership::{
             MembershipError, activation, admission, departure, drain, fence, lease, location,
             removal, replacement, unshared,
@@ -138,6 +138,7 @@ fn spawn_moves_and_departures(
     let warn = location::warn_if_unreached(cluster.clone(), config.grpc_address());
     tasks.spawn("reachability", until(stop.clone(), warn));
     if config.node.role == Role::Writer {
+        tasks.spawn("followers", until(stop.clone(), fleet::publish(cluster.clone())));
         tasks.spawn("departures", until(stop.clone(), departure::expire(cluster.clone())));
         tasks.spawn("unshared writes", until(stop.clone(), unshared::saved::keep(cluster.clone())));
         tasks.spawn("pruning", until(stop.clone(), departure::prune(cluster.clone())));

@@ -130,6 +130,10 @@ impl Listeners {
         TcpListener::from_std(socket2::SockRef::from(&self.grpc).try_clone()?.into())
     }
 
+    pub(super) fn grpc_address(&self) -> Option<std::net::SocketAddr> {
+        self.grpc.local_addr().ok()
+    }
+
     pub(super) fn stand_in(&self, probes: &Probes, core: Core) -> StandIn {
         StandIn {
             aws: self.http.aws.as_ref().map(Arc::downgrade).unwrap_or_default(),

@@ -16,12 +16,13 @@ use std::{
 };
 
 use crdt::NodeId;
+use futures_util::future::OptionFuture;
 use identity::{ConflictEvent, NewAccessKey, merge::conflict::Change};
 use model::Timestamp;
 use node::{Answer, Effect, Input, Node, Refusal};
 use store::LogRecord;
 use tokio::{
-    sync::{mpsc, oneshot, watch},
+    sync::{Semaphore, mpsc, oneshot, watch},
     task::JoinSet,
 };
 use wire::v1;
@@ -43,6 +44,8 @@ use crate::{
 const BATCH_MAX: usize = 128;
 /// Records that one read of the log gives, at most.
 const READ_RECORDS_MAX: usize = 1024;
+/// The most reads of the log for replicas at one time. A fleet that catches up waits in line.
+const REPLICA_READS_MAX: usize = 2;
 /// How long the task sleeps at most when nothing is pending.
 const IDLE: Duration = Duration::from_secs(1);
 /// The least time from one append to the next, unless somebody waits for that.
@@ -139,6 +142,7 @@ pub struct Task {
     waits: BTreeMap<u64, WaitSender>,
     streams: BTreeMap<(NodeId, u64), Outlet>,
     reads: JoinSet<LogRead>,
+    replica_reads: Arc<Semaphore>,
     files: Files,
     /// Inputs that effects led to.
     next: Vec<Input>,
@@ -183,6 +187,7 @@ impl Task {
             waits: BTreeMap::new(),
             streams: BTreeMap::new(),
             reads: JoinSet::new(),
+            replica_reads: Arc::new(Semaphore::new(REPLICA_READS_MAX)),
             next: Vec::new(),
         }
     }
@@ -488,10 +493,14 @@ impl Task {
 
     pub(super) fn read_log(&mut self, peer: NodeId, session: u64, from_lsn: u64, max_bytes: usize) {
         let journal = Arc::clone(&self.journal);
-        let read = tokio::task::spawn_blocking(move || {
-            journal.read(from_lsn, READ_RECORDS_MAX, max_bytes)
-        });
+        let node = self.shared.node.read().unwrap_or_else(PoisonError::into_inner);
+        let is_replica = node.control().node(peer).is_some_and(|it| it.role == node::Role::Replica);
+        let turns = is_replica.then(|| self.replica_reads.clone());
         self.reads.spawn(async move {
+            let _turn = OptionFuture::from(turns.map(Semaphore::acquire_owned)).await;
+            let read = tokio::task::spawn_blocking(move || {
+                journal.read(from_lsn, READ_RECORDS_MAX, max_bytes)
+            });
             let records = match read.await {
                 // It was trimmed meanwhile: the node knows, and offers a snapshot.
                 Ok(Err(store::Error::Trimmed { .. })) => Ok(Vec::new()),

@@ -1,5 +1,10 @@
 //! Metrics for the faults that `writ doctor` finds, and for background work that can fail.
 
+use std::{
+    collections::BTreeSet,
+    sync::{Arc, Mutex},
+};
+
 use prometheus_client::{
     encoding::EncodeLabelSet,
     metrics::{counter::Counter, family::Family},
@@ -30,6 +35,13 @@ pub(crate) struct Signals {
     pub(crate) last_state: Count,
     pub(crate) unreachable: Family<Peer, Count>,
     pub(crate) writers_heard: Count,
+    pub(crate) replicas: Count,
+    pub(crate) replicas_connected: Count,
+    pub(crate) lagging: Family<Peer, Count>,
+    pub(crate) transfers: Count,
+    pub(crate) transfers_waiting: Count,
+    /// The peers that have series. A scrape may never see a replica's removal.
+    pub(crate) peers: Arc<Mutex<BTreeSet<u32>>>,
     pub(crate) replica_only: Count,
     pub(crate) withholding: Count,
     pub(crate) compliance_changes: Counter,
@@ -64,6 +76,12 @@ impl Signals {
         add(r, "emergency_remaining_seconds", help, &self.emergency);
         add(r, "serving_last_state", "1: a static replica has no writer", &self.last_state);
         add(r, "replica_unreachable", "1: the leader cannot connect", &self.unreachable);
+        add(r, "replicas", "Read replicas in the membership", &self.replicas);
+        add(r, "replicas_connected", "Read replicas with a stream", &self.replicas_connected);
+        add(r, "replication_lagging", "1: joining, silent, behind or different", &self.lagging);
+        add(r, "snapshot_transfers", "Replicas that fetch a snapshot", &self.transfers);
+        let help = "Replicas that wait to fetch a snapshot";
+        add(r, "snapshot_transfers_waiting", help, &self.transfers_waiting);
         add(r, "writers_heard", "Writers with recent news", &self.writers_heard);
         let help = "Transactions of silent writers that only replicas have";
         add(r, "transactions_only_at_replicas", help, &self.replica_only);

@@ -25,6 +25,7 @@ pub(crate) async fn status(call: Call, kek: Option<&Keks>) -> Result<v1::Certifi
     call.authorize(&GET_STATUS, "").await?;
     writer_key(kek)?;
     let cluster = &call.guard.cluster;
+    cluster.survey().await?;
     Ok(rotation::survey(cluster, &cluster.rules().0).await)
 }
 

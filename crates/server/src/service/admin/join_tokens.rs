@@ -23,6 +23,8 @@ use crate::{
 
 pub(crate) async fn list(call: Call) -> Result<v1::ListJoinTokensReply, Error> {
     let read = async {
+        // A replica gets the tokens only with the list of all members.
+        call.guard.cluster.survey().await?;
         let (tokens, _) = call.guard.cluster.core.read(summaries).await?;
         Ok(v1::ListJoinTokensReply { tokens })
     };

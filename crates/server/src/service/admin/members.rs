@@ -225,7 +225,7 @@ async fn voters_without(cluster: &Cluster, node: u32) -> Result<(), Error> {
 
 /// Waits until this node knows a newer roster than this one.
 async fn roster_after(cluster: &Cluster, epoch: u64) -> Result<(), Error> {
-    let newer = cluster.core.until(|own| own.control().epoch() > epoch);
+    let newer = cluster.core.until(|own| own.control().shared_epoch() > epoch);
     match tokio::time::timeout(control::PROPOSE_WITHIN, newer).await {
         Ok(result) => result.map_err(Error::from),
         Err(_) => Err(Error::unavailable("this node has not received the latest membership")),

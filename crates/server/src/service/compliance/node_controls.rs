@@ -90,8 +90,7 @@ async fn ask(
     if member.node.0 == guard.cluster.local.node {
         return Ok(own(guard, configured).await);
     }
-    let target = guard.cluster.target(member.node, member.grpc_address.clone());
-    let channel = rpc::client::connect(&target).await.map_err(|_| Code::Unavailable)?;
+    let channel = guard.cluster.connect(member).await.map_err(|_| Code::Unavailable)?;
     let mut client = ComplianceClient::new(channel).max_decoding_message_size(ANSWER_BYTES_MAX);
     let reply = client.get_node_controls(v1::GetNodeControlsRequest {}).await;
     reply.map(tonic::Response::into_inner).map_err(|status| status.code())

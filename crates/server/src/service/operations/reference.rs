@@ -14,7 +14,7 @@ const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
 /// The paths and schemas of the operations whose JSON has tuned parsers.
 const CHECKS: &str = include_str!("../../../../../proto/checks.openapi.json");
 /// The services and methods that only nodes call.
-const OF_NODES: &str = "AuditTrail Discovery Join Member Peer Raft Renewal Replication \
+const OF_NODES: &str = "AuditTrail Discovery Fleet Join Member Peer Raft Renewal Replication \
     Downloads Sequencer Sts Compliance.GetNodeControls Console.Forward";
 const PAGE_HEAD: &str = "\
 # Operations

@@ -230,6 +230,9 @@ operations! { |call, request, node|
     Cluster.GetNodeReport(GetNodeReportRequest) -> GetNodeReportReply, Read, OperationsKey,
         "writ:GetClusterStatus",
         unary(status::node_and_process(call, request, node.tls.as_deref(), &node.process));
+    Membership.DescribeReplica(DescribeReplicaRequest) -> DescribeReplicaReply, Read,
+        OperationsKey, "writ:GetClusterStatus",
+        unary(status::replica::describe(call, request.node, node.tls.as_deref(), &node.process));
     Cluster.CreateJoinToken(CreateJoinTokenRequest) -> CreateJoinTokenReply, Change, NoKey,
         "writ:CreateJoinToken", unary(members::create_join_token(call, request));
     Cluster.CreateAccount(CreateAccountRequest) -> CreateAccountReply, Change, NoKey,

@@ -69,13 +69,14 @@ pub(crate) async fn watch_kek(cluster: Arc<Cluster>) {
     }
 }
 
-/// Connects to the replicas' advertised addresses while this node leads. Replicas open their own
-/// replication streams, so those show nothing about this direction.
+/// Connects to the replicas' advertised addresses while this node leads and they are Raft learners.
+/// Replicas open their own replication streams, so those show nothing about this direction.
 pub(crate) async fn probe_replicas(cluster: Arc<Cluster>) {
     let (gauge, mut failed) = (&cluster.core.metrics().signals.unreachable, BTreeSet::new());
     for round in (1..=ROUNDS).cycle() {
         sleep(PROBE_EVERY).await;
-        let leads = cluster.control.leader() == Some(cluster.local.node);
+        let leads =
+            cluster.control.leader() == Some(cluster.local.node) && !cluster.rules().0.has_fleet();
         let mut probes = Vec::new();
         for entry in cluster.rules().0.present().filter(|it| leads && it.role == Role::Replica) {
             if round == ROUNDS
@@ -154,7 +155,7 @@ async fn kek_error(cluster: &Cluster, keks: &Keks) -> Option<String> {
 /// empty unless this node is a serving writer.
 fn writers(cluster: &Cluster, node: &Node) -> (Vec<NodeStatus>, Vec<NodeStatus>) {
     let is_writer = cluster.local.role == crate::config::Role::Writer && node.serves();
-    let mut members = if is_writer { node.status(cluster.core.now()) } else { Vec::new() };
+    let mut members = if is_writer { node.writers_status(cluster.core.now()) } else { Vec::new() };
     members.retain(|it| it.entry.role == Role::Writer && it.entry.state != NodeState::Removed);
     members.into_iter().partition(|it| it.entry.node == node.id() || it.heard_ms <= HEARD_WITHIN_MS)
 }

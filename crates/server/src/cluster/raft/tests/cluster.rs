@@ -128,13 +128,18 @@ pub(super) struct Running {
     stop: oneshot::Sender<()>,
     /// How many answers to proposals are still to be lost on their way.
     pub(super) lose: Arc<AtomicUsize>,
+    /// Replaces the replies to entries, and counts them.
+    pub(super) forgery: Arc<Forgery>,
     server: JoinHandle<()>,
 }
+
+pub(super) type Forgery = (StdMutex<Option<Vec<u8>>>, tokio::sync::watch::Sender<usize>);
 
 /// The service, some of whose answers to proposals are lost.
 struct Lossy {
     inner: RaftService,
     lose: Arc<AtomicUsize>,
+    forgery: Arc<Forgery>,
 }
 
 #[tonic::async_trait]
@@ -143,6 +148,10 @@ impl Raft for Lossy {
         &self,
         request: Request<RaftMessage>,
     ) -> Result<Response<RaftMessage>, Status> {
+        if let Some(payload) = self.forgery.0.lock().unwrap().clone() {
+            self.forgery.1.send_modify(|replies| *replies += 1);
+            return Ok(Response::new(RaftMessage { payload }));
+        }
         self.inner.append_entries(request).await
     }
 
@@ -243,9 +252,9 @@ impl Cluster {
                 _ => Ok(()),
             }),
         };
-        let lose = Arc::new(AtomicUsize::new(0));
+        let (lose, forgery) = (Arc::new(AtomicUsize::new(0)), Arc::<Forgery>::default());
         let inner = RaftService::new(plane.local.clone(), peers);
-        let service = RaftServer::new(Lossy { inner, lose: Arc::clone(&lose) });
+        let service = RaftServer::new(Lossy { inner, lose: Arc::clone(&lose), forgery: forgery.clone() });
         let ca_pem = to_pem(self.authority.certificate());
         let router = tls::server(&identity, &ca_pem).unwrap().add_service(service);
         let (stop, stopped) = oneshot::channel::<()>();
@@ -258,7 +267,7 @@ impl Cluster {
                 _ = stopped => {}
             }
         });
-        Running { node, address, plane, store, stop, lose, server }
+        Running { node, address, plane, store, stop, lose, forgery, server }
     }
 
     /// Starts a node again and tells the others where it is.
