@@ -204,7 +204,9 @@ fn fleet_table(summary: &fleet::Summary<'_>) -> String {
         count => format!(", without {count} that lag less"),
     };
     let regions = crate::table::render(&rows);
-    format!("\n{regions}The first table has only the replicas that lag{more}. `-o json` has all.\n")
+    format!(
+        "\n{regions}Of the replicas, the first table has those that lag{more}. `-o json` has all.\n"
+    )
 }
 
 fn row(status: &NodeStatus, me: u32, leader: u32) -> [String; 11] {

@@ -17,7 +17,7 @@ use model::Timestamp;
 
 use crate::{
     Node,
-    control::{ControlState, NodeState},
+    control::{ControlState, NodeState, Role},
 };
 
 /// How old that may be which a node must have to become active.
@@ -42,7 +42,12 @@ impl Joining {
         let joining = leader.control.present().filter(|entry| entry.state == NodeState::Joining);
         let caught_up = joining.map(|entry| leader.status_of(entry, now)).filter(|status| {
             let newest = Target { vector: leader.vector().clone(), taken: now };
-            self.has_reached(status.entry.node, &status.visible, newest) && status.connected
+            // A replica may reach only other writers, which relay its progress.
+            let is_relayed = status.entry.role == Role::Replica
+                && leader.control.has_fleet()
+                && leader.replication.progress_of(status.entry.node).epoch >= status.entry.epoch;
+            let is_heard = status.connected || is_relayed;
+            self.has_reached(status.entry.node, &status.visible, newest) && is_heard
         });
         caught_up.map(|status| status.entry.node).collect()
     }

@@ -497,7 +497,8 @@ impl<P> Replication<P> {
             .get(&node)
             .is_some_and(|member| member.state == MemberState::Joining);
         let removed = self.roster.members.contains_key(&node) && !self.roster.has(node);
-        let link = if node == self.me || self.is_open(node) {
+        // Replicas have no streams to each other.
+        let link = if node == self.me || self.is_open(node) || !self.tracks(node) {
             String::new()
         } else {
             match self.links.get(&node).and_then(|link| link.down_since_ms) {

@@ -1,10 +1,14 @@
-"""Read replicas that only dial out: they serve, wait, report, come and go without a listed address."""
+"""Read replicas that only dial out: they serve, wait, report, come and go without an address."""
 
 import contextlib
 import json
+import signal
 
 import pytest
+from botocore.exceptions import BotoCoreError, ClientError
 from support.cluster import START_SECONDS, eventually, metric_at, token_of
+from support.peer import Peer
+from support.seeds import seeded
 from support.servers import Servers
 
 # A snapshot every few writes, and no log for a node that is behind.
@@ -64,14 +68,16 @@ def test_a_writer_asks_a_replica_over_the_replicas_connection(servers, writer):
     until(lambda: "no stream to a writer" in servers.writ("doctor").stdout, "doctor names it")
 
 
-def test_a_replica_gets_nothing_for_the_changes_of_other_replicas(writer):
+def test_a_replica_gets_nothing_for_the_changes_of_other_replicas(servers):
+    (writer,), flags = seeded(servers, 1)
+    writer.start().ready().create_account()
     writer.writ("profile", "set", "production", "--lease", "1s")
     first = join(writer).ready()
     until(lambda: metric_at(writer.ops, "writ_transactions_unstable") == 0, "the last barrier")
     writer.writ("wait", "--stage=stable")
     applied = metric_at(first.ops, "writ_raft_applied_index")
 
-    join(writer, "--cluster-leave-on-stop").ready().stop()
+    servers.add("--role=replica", "--cluster-leave-on-stop", *flags).start().ready().stop()
     join(writer).ready()
 
     # The wait needs the first replica's report under the new membership, and its lease.
@@ -129,3 +135,66 @@ def test_status_summarizes_a_large_fleet_and_lists_the_replica_that_lags(writer,
         assert len(writer.status()["nodes"]) == LISTED_MAX + 2
         assert f'writ_replication_lagging{{peer="{lost}"}} 1' in writer.metrics()
         assert metric_at(writer.ops, "writ_replicas_connected") == LISTED_MAX
+
+
+def test_a_second_replica_with_one_private_address_does_not_end_the_first(servers):
+    (writer,), flags = seeded(servers, 1)
+    writer.start().ready().create_account()
+    twins = [servers.add("--role=replica", *flags) for _ in range(3)]
+    private = f"--advertise-grpc=127.0.0.1:{writer.port + 3}"
+    first, _ = twins[0].start(private).ready(), twins[1].start(private).ready()
+    first.process.send_signal(signal.SIGSTOP)
+    until(lambda: not writer.status()["nodes"][1]["connected"], "its stream ends")
+
+    twins[2].start(private).ready()
+
+    token = token_of(writer.iam().create_user(UserName="ada"))
+    done = servers.writ("wait", "--token", token, "--timeout=1s")
+    assert done.returncode == 3 and "node 2: " in done.stdout
+
+
+def test_a_replica_finds_writers_that_all_joined_while_it_was_away(servers):
+    (first,), flags = seeded(servers, 1)
+    first.start().ready().create_account()
+    replica = join(first).ready()
+    replica.stop()
+    second = servers.writer(*flags).start().ready()
+    first.iam("~quorum/").create_user(UserName="ada")
+    second.write_context().writ("node", "remove", "1")
+    first.kill()
+
+    replica.start(f"--join={second.grpc}")
+
+    until(lambda: answers(replica) == ["ada"], "it follows the new writer")
+
+
+def answers(node):
+    with contextlib.suppress(BotoCoreError, ClientError):
+        return names(node)
+
+
+def test_a_replica_proposes_through_a_writer_that_does_not_lead(servers):
+    (leader,), flags = seeded(servers, 1)
+    leader.start().ready().create_account()
+    other = servers.writer(*flags).start().ready()
+    replica = join(leader).ready()
+    replica.stop()
+    assert other.status()["leader"] == 1
+    moved = {"node": 3, "grpc_address": "moved:1", "feature_level": 5}
+    with Peer(replica.data_dir) as peer:
+        reply = peer.call(other.grpc, "Fleet/Propose", {"command": {"update_node": moved}})
+    assert reply.reply.HasField("done")
+    assert leader.status()["nodes"][2]["grpc_address"] == "moved:1"
+
+
+def test_a_restarted_replica_with_a_refused_certificate_serves_no_old_state(writer):
+    replica = join(writer).ready()
+    writer.iam("~all/").create_user(UserName="gone")
+    replica.stop()
+    writer.iam().delete_user(UserName="gone")
+    writer.group.writ("keys", "rotate", "ca", "--force", "--timeout=1s")
+
+    replica.start().ready()
+
+    assert "cannot catch up with a writer" not in replica.log.read_text()
+    assert names(replica) == []

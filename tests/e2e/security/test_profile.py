@@ -142,8 +142,9 @@ def test_a_replica_that_is_cut_off_stops_before_a_revocation_of_sessions_returns
     servers,
 ):
     (writer,), flags = seeded(servers, 1)
-    relayed = f"--advertise-grpc=127.0.0.1:{writer.port + 3}"
-    writer.start("--profile-name=production", "--profile-services=shop", relayed)
+    # The replica dials the writer through the relay.
+    writer.flags[writer.flags.index("--advertise-grpc") + 1] = f"127.0.0.1:{writer.port + 3}"
+    writer.start("--profile-name=production", "--profile-services=shop")
     writer.ready().create_account()
     replica, relay = servers.add("--role", "replica", *flags), Relays()
     iam = writer.iam("~all/")
@@ -166,7 +167,5 @@ def test_a_replica_that_is_cut_off_stops_before_a_revocation_of_sessions_returns
         assert json.loads(printed)["replicas_may_accept"] == []
         relay.cut = False
         eventually(lambda: answer() is False, START_SECONDS, "the refusal")
-    assert (
-        "use a writer's URL"
-        in servers.writ("login", "--no-browser", "--url", f"http://{replica.aws}").stderr
-    )
+        login = servers.writ("login", "--no-browser", "--url", f"http://{replica.aws}")
+        assert "use a writer's URL" in login.stderr

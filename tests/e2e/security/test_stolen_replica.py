@@ -36,7 +36,7 @@ OPEN = {
     "AuditTrail": "ForwardLookup",
     "Sts": "Forward",
     "Replication": "Stream",
-    "Fleet": "Follow Tunnel",
+    "Fleet": "Follow Propose Tunnel",
     "Join": "Join",
     "Renewal": "Renew",  # Tested in test_certificates.py.
     "Discovery": "Discover",
@@ -221,6 +221,8 @@ def test_a_replicas_view_has_no_tokens_and_it_opens_no_unasked_tunnel(cluster, p
     assert (view.viewer, list(view.answers), list(view.join_tokens)) == (REPLICA, [], [])
     tunnel = peer.stub(cluster.grpc(1), "Fleet/Tunnel")(iter([{"tunnel": 1}]), timeout=60)
     assert tunnel.code().name == "NOT_FOUND"
+    for command in {"set_lease": {"node": 1}}, {"remove_node": {"node": 2}}, {"prune": {}}:
+        assert peer.call(cluster.grpc(1), "Fleet/Propose", {"command": command}) in DENIED
 
 
 def test_a_replica_proposes_nothing_about_other_nodes(cluster, peer):

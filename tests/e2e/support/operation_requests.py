@@ -22,7 +22,13 @@ SHOP = {"document": '{"Name": "shop", "Actions": [{"Name": "Read"}]}'}
 # Each call gets a number of its own, for the names that it uses up.
 SERIALS = itertools.count(770_000)
 # These get past their authorization, and then find nothing to act on.
-STATUSES = {"PreviewUndelete": 404, "RemoveNode": 404, "RetireCa": 400, "ExportHistory": 400}
+STATUSES = {
+    "DescribeReplica": 404,
+    "PreviewUndelete": 404,
+    "RemoveNode": 404,
+    "RetireCa": 400,
+    "ExportHistory": 400,
+}
 
 
 @contextlib.contextmanager

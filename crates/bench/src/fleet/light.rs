@@ -50,6 +50,7 @@ pub(super) struct Light {
     serves: Option<oneshot::Receiver<()>>,
 }
 
+#[expect(clippy::large_enum_variant, reason = "nearly every event is an input")]
 enum Event {
     Input(Input),
     Up(NodeId, u64, mpsc::UnboundedSender<v1::Frame>),

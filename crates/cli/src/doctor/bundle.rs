@@ -76,10 +76,17 @@ async fn of_node(
     node: u32,
     member: Option<&Member>,
 ) -> (Vec<(String, String)>, Option<String>) {
-    let (Some(member), Some(view)) = (member, survey.views.get(&node)) else {
+    let Some(view) = survey.views.get(&node) else {
         return (Vec::new(), Some("it did not answer; see the `members` check".to_owned()));
     };
     let mut files = vec![json("status.json", &to_value(view))];
+    let brief = survey.reports.get(&node).and_then(|report| report.as_ref().ok());
+    let brief = brief.map(|it| it.reply.clone());
+    let Some(member) = member else {
+        files.extend(brief.into_iter().flat_map(of_report));
+        let remedy = "a writer passed on only its report; for its log, pass its `--endpoint`";
+        return (files, Some(remedy.to_owned()));
+    };
     let message = request(GetNodeReportRequest { with_details: true });
     let (report, lack) =
         match ClusterClient::new(member.caller.clone()).get_node_report(message).await {
@@ -87,10 +94,7 @@ async fn of_node(
                 let lack = reply.get_ref().metrics.is_empty().then(|| "upgrade it".to_owned());
                 (Some(reply.into_inner()), lack)
             }
-            Err(refusal) => {
-                let brief = survey.reports.get(&node).and_then(|report| report.as_ref().ok());
-                (brief.map(|it| it.reply.clone()), Some(Error::Refused(refusal).to_string()))
-            }
+            Err(refusal) => (brief, Some(Error::Refused(refusal).to_string())),
         };
     files.extend(report.into_iter().flat_map(of_report));
     (files, lack)

@@ -186,9 +186,11 @@ impl Survey {
     /// Returns a writer through which to ask a replica that has no address, or is one of many. A
     /// direct call would make each replica fetch the list of all others.
     pub(super) fn relay_for(&self, entry: &RosterEntry) -> Option<u32> {
+        let is_unreachable =
+            matches!(self.failures.get(&entry.grpc_address), Some(Error::Unreachable(_)));
         let is_relayed = entry.role() == Role::Replica
             && entry.feature_level >= FLEET_LEVEL
-            && (!has_address(entry) || self.members.len() > fleet::LISTED_MAX);
+            && (!has_address(entry) || is_unreachable || self.members.len() > fleet::LISTED_MAX);
         let mut writers =
             self.members.values().filter(|it| is_relayed && it.role() == Role::Writer);
         let has_stream = |writer: &&RosterEntry| {

@@ -64,7 +64,7 @@ pub(super) fn progress(key: &v1::KeyStatus) -> String {
         Phase::Reencrypting if in_conflict > 0 => {
             format!("{left} left, {in_conflict} in conflict; see `writ conflicts list`")
         }
-        Phase::Reencrypting => format!("{left} left until every node has the new ciphertexts"),
+        Phase::Reencrypting => format!("{left} left until every writer has the new ciphertexts"),
         Phase::Expiring => {
             format!("Writ destroys the old key at {}", time(key.old_key_expires_ms()))
         }

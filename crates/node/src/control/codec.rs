@@ -135,22 +135,7 @@ impl ControlState {
             }
         }
         let tokens = message.join_tokens.iter().map(Self::join_token);
-        let mut accounts = BTreeMap::new();
-        let mut aliases = BTreeSet::new();
-        for v1::Account { account, created_ms, alias } in &message.accounts {
-            let id = AccountId::from_number(*account).ok_or(Field("accounts"))?;
-            if !alias.is_empty() && !aliases.insert(alias) {
-                return Err(Field("accounts"));
-            }
-            let alias = match alias.as_str() {
-                "" => None,
-                text => Some(text.parse().map_err(|_| Field("accounts"))?),
-            };
-            let account = Account { created: Timestamp::from_ms(*created_ms), alias };
-            if accounts.insert(id, account).is_some() {
-                return Err(Field("accounts"));
-            }
-        }
+        let accounts = read_accounts(&message.accounts)?;
         let first_account = match message.first_account {
             Some(number) => AccountId::from_number(number)
                 .filter(|first| accounts.contains_key(first))
@@ -197,4 +182,27 @@ impl ControlState {
             leases: Arc::new(leases.collect()),
         })
     }
+}
+
+fn read_accounts(
+    messages: &[v1::Account],
+) -> Result<BTreeMap<AccountId, Account>, ControlDecodeError> {
+    use ControlDecodeError::Field;
+    let mut accounts = BTreeMap::new();
+    let mut aliases = BTreeSet::new();
+    for v1::Account { account, created_ms, alias } in messages {
+        let id = AccountId::from_number(*account).ok_or(Field("accounts"))?;
+        if !alias.is_empty() && !aliases.insert(alias) {
+            return Err(Field("accounts"));
+        }
+        let alias = match alias.as_str() {
+            "" => None,
+            text => Some(text.parse().map_err(|_| Field("accounts"))?),
+        };
+        let account = Account { created: Timestamp::from_ms(*created_ms), alias };
+        if accounts.insert(id, account).is_some() {
+            return Err(Field("accounts"));
+        }
+    }
+    Ok(accounts)
 }

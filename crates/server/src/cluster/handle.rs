@@ -24,7 +24,7 @@ use rpc::{
     peer::Fingerprint,
 };
 use tokio::sync::{Mutex, Notify, watch};
-use wire::v1::{ControlCommand, Profile};
+use wire::v1::{ControlCommand, Profile, control_command::Command as Change};
 
 use super::{
     control::{self, Rules},
@@ -255,7 +255,16 @@ pub fn raft_peers(cluster: &Arc<Cluster>) -> Peers {
     let core = cluster.core.clone();
     let may_propose = Arc::new(move |caller, command: &ControlCommand| {
         let verdict = core.peek(|node| {
+            // A writer passes on the commands of its replicas.
+            let is_writer = |it: &RosterEntry| it.role == node::Role::Writer;
             let caller = node.control().node(NodeId(caller));
+            let owner = match &command.command {
+                Some(Change::SetLease(lease)) => node.control().node(NodeId(lease.node)),
+                Some(Change::UpdateNode(update)) => node.control().node(NodeId(update.node)),
+                Some(_) | None => None,
+            };
+            let owner = owner.filter(|it| !is_writer(it) && caller.is_some_and(is_writer));
+            let caller = owner.or(caller);
             caller.map(|caller| node::control::may_propose(caller, command))
         });
         match verdict.map_err(|error| error.to_string())? {

@@ -186,9 +186,8 @@ async fn serve(
     become_member(config, &home, &control, init).await?;
     let (audit, mut trail) = audit::start_lazily(config, &home, store.handle(), &metrics).await?;
     let audit = audit.map(Arc::new);
-    let mut cluster = Cluster::new(core.clone(), control.clone(), home, &config.data_dir);
-    cluster.grpc_listener = listeners.grpc_address().unwrap_or(config.listen.grpc);
-    let cluster = configure(cluster, config, kek.clone(), archive);
+    let cluster = Cluster::new(core.clone(), control.clone(), home, &config.data_dir);
+    let cluster = configure(cluster, (config, &listeners), kek.clone(), archive);
     let renewer = Renewer::start(&cluster, kek.clone(), discovery.clone()).await;
     let (stopper, stop) = shutdown::pair();
     let mut tasks = background::spawn(&cluster, kek.clone(), config, &store.handle(), &stop);
@@ -247,10 +246,11 @@ async fn serve(
 
 fn configure(
     mut cluster: Cluster,
-    config: &Config,
+    (config, listeners): (&Config, &Listeners),
     keks: Option<Arc<Keks>>,
     archive: Option<Arc<Archive>>,
 ) -> Arc<Cluster> {
+    cluster.grpc_listener = listeners.grpc_address().unwrap_or(config.listen.grpc);
     cluster.certificate_lifetime_s = config.cluster.certificate_lifetime_s;
     cluster.shared_issuers = config.web_identity.shared().unwrap_or_default();
     (cluster.keks, cluster.archive) = (keks, archive);

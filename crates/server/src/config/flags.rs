@@ -71,12 +71,12 @@ pub struct Flags {
     /// your load balancer.
     #[arg(long, env = "WRIT_HTTP_IDLE_TIMEOUT_S")]
     pub http_idle_timeout_s: Option<u64>,
-    /// The `HOST:PORT` at which clients reach the IAM and STS APIs. Defaults to the listen address,
-    /// unless that is a wildcard address.
+    /// The `HOST:PORT` at which clients reach the IAM and STS APIs. Defaults to the listen address.
+    /// Only a read replica may leave that a wildcard address.
     #[arg(long, env = "WRIT_ADVERTISE_AWS")]
     pub advertise_aws: Option<String>,
-    /// The `HOST:PORT` at which nodes and clients reach gRPC. Defaults to the listen address,
-    /// unless that is a wildcard address.
+    /// The `HOST:PORT` at which nodes and clients reach gRPC. Defaults to the listen address.
+    /// Only a read replica may leave that a wildcard address.
     #[arg(long, env = "WRIT_ADVERTISE_GRPC")]
     pub advertise_grpc: Option<String>,
     /// The gRPC addresses of up to 32 members through which the node joins at its first start.

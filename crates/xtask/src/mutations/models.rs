@@ -197,7 +197,7 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     Mutation {
         name: "a report from before a removal counts for a barrier",
         file: "crates/replication/src/stability.rs",
-        from: "if progress.epoch < epoch {",
+        from: "if progress.epoch < self.shared_epoch() {",
         to: "if progress.epoch > epoch {",
         caught_by: plan!("report_needs_roster"),
     },

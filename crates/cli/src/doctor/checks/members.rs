@@ -50,7 +50,7 @@ fn without_view(survey: &Survey, entry: &RosterEntry) -> (Level, String, &'stati
         Some(error) => cause(error),
         None if survey.relay_for(entry).is_some() => "it does not answer its writer".to_owned(),
         None if has_address(entry) => format!("another node answers at {address}"),
-        None => "it has no address, and no stream to a writer".to_owned(),
+        None => "it has no address, and no stream to a writer that answered".to_owned(),
     };
     let refusal = error.filter(|error| matches!(error, Error::Refused(_)));
     let problem = |detail: String, action| (Level::Problem, detail, action);

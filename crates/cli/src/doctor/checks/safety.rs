@@ -49,7 +49,9 @@ fn inbound(survey: &Survey) -> Vec<Finding> {
         return check.findings;
     };
     let failed = members.iter().filter(|it| it.unreachable && !is_writer(survey, it.node));
-    for entry in failed.filter_map(|member| survey.members.get(&member.node)) {
+    // The `members` check reports the links of a replica without an address.
+    let failed = failed.filter_map(|member| survey.members.get(&member.node));
+    for entry in failed.filter(|entry| crate::status::has_address(entry)) {
         // Without the control state, a new replica opens no stream that would show that it runs.
         if entry.state() == NodeState::Joining || is_up(survey, entry.node) {
             let address = &entry.grpc_address;

@@ -5,7 +5,7 @@
 use std::sync::Arc;
 
 use crdt::NodeId;
-use futures_util::StreamExt as _;
+use futures_util::{StreamExt as _, stream};
 use node::ControlState;
 use rpc::v1::fleet_client::FleetClient;
 use tokio::{sync::watch, task::JoinSet};
@@ -44,6 +44,16 @@ pub(in crate::cluster) async fn follow(
         return std::future::pending().await;
     }
     status
+}
+
+/// Takes the current view from a writer to which this replica has no stream.
+pub(in crate::cluster) async fn take_one_view(cluster: &Cluster, channel: Channel) -> Option<()> {
+    let wish = stream::iter([v1::FollowRequest::default()]).chain(stream::pending());
+    let mut client = FleetClient::new(channel).max_decoding_message_size(EVENT_BYTES_MAX);
+    let update = client.follow(wish).await.ok()?.into_inner().message().await.ok()??.update?;
+    let view = ControlState::default().updated(&update).ok()?;
+    cluster.control.clone().follow(update.position?, Rules(view), |_| false).await;
+    Some(())
 }
 
 async fn renew_wish(cluster: &Cluster, wish: &watch::Sender<bool>) -> Result<(), Stopping> {

@@ -13,11 +13,15 @@ use crdt::NodeId;
 use node::{ControlState, control::Views};
 use tokio::{
     sync::{Notify, mpsc},
+    task::JoinHandle,
     time::{sleep, timeout},
 };
 use wire::v1;
 
-use super::tunnel::Tunnels;
+use super::{
+    addresses::{self, Addresses},
+    tunnel::Tunnels,
+};
 use crate::cluster::Cluster;
 
 /// The longest time until the followers hear that Raft has stalled.
@@ -32,6 +36,7 @@ pub(crate) struct Followers {
     all: Mutex<BTreeMap<NodeId, Handle>>,
     newest: Mutex<Option<Arc<Edition>>>,
     pub(super) tunnels: Tunnels,
+    pub(super) addresses: Addresses,
 }
 
 /// One state of the control plane, ready for the followers.
@@ -56,6 +61,8 @@ pub(super) struct Follower {
     with_fleet: bool,
     sent: Option<(v1::LogPosition, ControlState)>,
     reported: Option<v1::RaftReport>,
+    /// It ends with the follower, so a replica that has stopped keeps its verdict.
+    verification: JoinHandle<()>,
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
@@ -113,7 +120,9 @@ impl Follower {
             (Arc::<Notify>::default(), mpsc::channel(TUNNELS_QUEUED_MAX));
         let handle = Handle { wake: wake.clone(), with_fleet: false, tunnels: sender };
         lock(&cluster.followers.all).insert(node, handle);
-        Self { cluster, node, wake, tunnels, with_fleet: false, sent: None, reported: None }
+        let verification = tokio::spawn(addresses::verify(cluster.clone(), node));
+        let (sent, reported) = (None, None);
+        Self { cluster, node, wake, tunnels, with_fleet: false, sent, reported, verification }
     }
 
     pub(super) fn set_wish(&mut self, with_fleet: bool) {
@@ -152,6 +161,7 @@ impl Follower {
 
 impl Drop for Follower {
     fn drop(&mut self) {
+        self.verification.abort();
         let mut all = lock(&self.cluster.followers.all);
         if all.get(&self.node).is_some_and(|handle| Arc::ptr_eq(&handle.wake, &self.wake)) {
             all.remove(&self.node);

@@ -1,12 +1,14 @@
 //! Read replicas that only dial out. A replica follows each writer's control state beside its
 //! replication stream, and a writer reaches a replica through a tunnel that the replica opens.
 
+mod addresses;
 pub(super) mod follow;
 mod followers;
 mod service;
 mod tunnel;
 
 pub(crate) use self::{
+    addresses::Address,
     followers::{Followers, publish},
     service::FleetCalls,
 };

@@ -9,7 +9,7 @@ use futures_util::{
     StreamExt as _,
     stream::{self, BoxStream},
 };
-use node::Role;
+use node::{Role, control::may_propose};
 use rpc::v1::fleet_server::{Fleet, FleetServer};
 use tokio::time::{Instant, sleep_until};
 use tonic::{Request, Response, Status, Streaming};
@@ -66,6 +66,18 @@ impl Fleet for FleetCalls {
         let call = Call { follower, requests, next_at: Instant::now() };
         let events = stream::unfold(call, async |mut call| Some((call.next_event().await?, call)));
         Ok(self.until_stop(events.boxed()))
+    }
+
+    async fn propose(
+        &self,
+        request: Request<v1::ProposeRequest>,
+    ) -> Result<Response<v1::ProposeReply>, Status> {
+        let (node, rules) = (self.replica(&request)?, self.cluster.rules());
+        let command = request.into_inner().command.unwrap_or_default();
+        let entry =
+            rules.0.node(node).ok_or_else(|| Status::permission_denied("it was removed"))?;
+        may_propose(entry, &command).map_err(|why| Status::permission_denied(why.to_string()))?;
+        self.cluster.control.propose_for(node.0, &command).await
     }
 
     async fn tunnel(

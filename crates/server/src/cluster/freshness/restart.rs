@@ -3,13 +3,15 @@
 //! **Invariants.** The node asks each writer for its position once, so that steady writes cannot
 //! keep it from serving. A writer that cannot deliver its writes delays the node only briefly.
 
-use std::{sync::Arc, time::Duration};
+use std::{error::Error as _, sync::Arc, time::Duration};
 
 use futures_util::future::{join, try_join_all};
 use node::{Input, Node, RosterEntry};
-use rpc::v1::peer_client::PeerClient;
-use tokio::time::timeout;
-use tonic::{Status, transport::Channel};
+use rpc::{
+    client::{Target, Trust, connect, connect_lazy},
+    v1::peer_client::PeerClient,
+};
+use tokio::time::{Instant, sleep, timeout};
 use wire::{transaction::decode_vector, v1};
 
 use crate::{
@@ -23,6 +25,7 @@ use crate::{
 
 /// The time in which a reachable writer opens a stream, and a Raft leader sends the membership.
 const DELIVER_WITHIN: Duration = Duration::from_secs(5);
+const ASK_AGAIN_AFTER: Duration = Duration::from_millis(200);
 
 pub(crate) async fn catch_up(cluster: Arc<Cluster>) -> Result<(), Stopping> {
     let core = &cluster.core;
@@ -38,13 +41,9 @@ pub(crate) async fn catch_up(cluster: Arc<Cluster>) -> Result<(), Stopping> {
 
 async fn reach(cluster: &Cluster, writer: &Writer) -> Result<(), Stopping> {
     let (core, connection) = (&cluster.core, WriterClient::default());
-    let question = |mut peer: PeerClient<Channel>| async move {
-        let reply = timeout(cluster.control.call_timeout(), peer.latest(v1::LatestRequest {}));
-        reply.await.map_err(|_| Status::deadline_exceeded("no answer in time"))?
-    };
     // A writer gives no position to a removed node, which must not take that for an outage.
     let is_removed = fence::says_removed(cluster, &connection, writer);
-    let latest = match join(connection.ask_one(cluster, writer, question), is_removed).await {
+    let latest = match join(position(cluster, writer), is_removed).await {
         (_, true) => return core.input(Input::Removed { by: writer.0 }).await,
         (Ok(latest), false) => latest,
         (Err(error), false) => {
@@ -69,5 +68,29 @@ async fn reach(cluster: &Cluster, writer: &Writer) -> Result<(), Stopping> {
             tracing::warn!(writer = %writer.0, "a writer answers, but its state does not arrive");
             return Ok(());
         }
+    }
+}
+
+/// Asks a writer for its position. If the writer refuses only this node's old certificate, the node
+/// waits for the renewal, because that writer is reachable.
+async fn position(cluster: &Cluster, writer: &Writer) -> Result<v1::LatestReply, String> {
+    let (within, began) = (cluster.control.call_timeout(), Instant::now());
+    loop {
+        let target = cluster.target(writer.0, writer.1.clone());
+        let mut peer = PeerClient::new(connect_lazy(&target).map_err(|error| error.to_string())?);
+        let reply = timeout(within, peer.latest(v1::LatestRequest {})).await;
+        let status = match reply.map_err(|_| "no answer in time")? {
+            Ok(reply) => return Ok(reply.into_inner()),
+            Err(status) => status,
+        };
+        let anonymous = Target { trust: Trust::Member(cluster.tls().anonymous()), ..target };
+        // Only a failure of the connection has a source.
+        if status.source().is_none()
+            || began.elapsed() > DELIVER_WITHIN
+            || !matches!(timeout(within, connect(&anonymous)).await, Ok(Ok(_)))
+        {
+            return Err(status.message().to_owned());
+        }
+        sleep(ASK_AGAIN_AFTER).await;
     }
 }

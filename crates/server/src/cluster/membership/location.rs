@@ -3,7 +3,8 @@
 //! A node announces a new address through Raft. If most writers moved together, Raft has no quorum
 //! until they have found each other through their seeds.
 //!
-//! **Invariants.** A node believes a writer about its own address only.
+//! **Invariants.** A node believes a writer about its own address only. A replica takes the
+//! control state from a writer that it does not know only if that writer is newer than its view.
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
@@ -17,7 +18,12 @@ use rpc::{
 use tokio::time::{sleep, timeout};
 use wire::v1;
 
-use crate::{cluster::Cluster, crypto::chain::Validity, runtime::clock};
+use crate::{
+    cluster::{Cluster, fleet},
+    config,
+    crypto::chain::Validity,
+    runtime::clock,
+};
 
 const SEARCH_EVERY: Duration = Duration::from_secs(1);
 const SEARCH_PAUSE_MAX: Duration = Duration::from_secs(4);
@@ -38,6 +44,10 @@ pub(crate) async fn search(cluster: Arc<Cluster>, own: String, seeds: Vec<String
             continue;
         }
         hints.extend(seeds.iter().map(|seed| seed.trim().to_owned()));
+        if cluster.control.is_follower() {
+            // New writers may have taken the addresses of all that this replica knows.
+            hints.extend(rules.0.writers().map(|writer| writer.grpc_address.clone()));
+        }
         let limit = cluster.control.call_timeout();
         let asked = hints.iter().map(|address| timeout(limit, ask(&cluster, &own, address)));
         let replies = join_all(asked).await.into_iter().filter_map(|reply| reply.ok()?);
@@ -60,10 +70,16 @@ async fn ask(cluster: &Cluster, own: &str, address: &str) -> Option<Vec<String>>
         return None;
     }
     let any = Target { name: ServerName::AnyWriter, ..target(NodeId(cluster.local.node)) };
-    let mut writer = MemberClient::new(connect(&any).await.ok()?);
+    let channel = connect(&any).await.ok()?;
+    let mut writer = MemberClient::new(channel.clone());
     let reply = writer.locate(v1::LocateRequest { grpc_address: own.to_owned() }).await;
     let v1::LocateReply { node, grpc_address, writers } = reply.ok()?.into_inner();
     record(cluster, NodeId(node), &grpc_address);
+    if cluster.local.role == config::Role::Replica && NodeId(node) >= cluster.rules().0.next_node()
+    {
+        // This writer has joined while the replica was away.
+        let _asked_again_later = fleet::follow::take_one_view(cluster, channel).await;
+    }
     Some(writers)
 }
 

@@ -16,7 +16,7 @@ use wire::v1::{self, control_command::Command};
 
 use super::{MembershipError, departure, fence, removal, unshared};
 use crate::{
-    cluster::{Cluster, control},
+    cluster::{Cluster, control, fleet::Address},
     engine::handle::Core,
     runtime::shutdown::Stop,
 };
@@ -39,8 +39,8 @@ pub async fn retire_predecessor(
     for member in members.map_err(|error| error.to_string())? {
         let (entry, node) = (&member.entry, member.entry.node.0);
         if entry.grpc_address != address
-            || !entry.has_address()
             || entry.state == NodeState::Removed
+            || cluster.address_of(entry) == Address::Shared
         {
             continue;
         }
@@ -58,7 +58,7 @@ pub async fn retire_predecessor(
             unshared::check(cluster, entry.node).await.map_err(|error| error.to_string())?;
         }
         let has_lease = cluster.rules().0.lease(entry.node).promised_ms > 0;
-        if role == Role::Replica && !has_lease {
+        if role == Role::Replica && !has_lease && cluster.address_of(entry) == Address::Own {
             // Without a lease, its address is the only evidence that it has stopped.
             departure::note_stopped(cluster, node).await.map_err(|error| error.to_string())?;
         } else {
@@ -72,7 +72,7 @@ pub async fn retire_predecessor(
     let is_replaced = |it: &&RosterEntry| {
         it.role == Role::Replica
             && it.grpc_address == address
-            && it.has_address()
+            && cluster.address_of(it) == Address::Own
             && !it.predates_restore()
     };
     let evicted = rules.0.may_still_serve().find(is_replaced);

@@ -219,6 +219,7 @@ pub struct ControlPlane<M> {
     stop: watch::Sender<bool>,
     keeper: Mutex<Option<JoinHandle<()>>>,
     handover_turn: Mutex<()>,
+    budgets: replicas::ProposalBudgets,
 }
 
 impl<M: ControlMachine> ControlPlane<M> {
@@ -267,7 +268,7 @@ impl<M: ControlMachine> ControlPlane<M> {
                 () = voters => {}
             }
         })));
-        let handover_turn = Mutex::default();
+        let (handover_turn, budgets) = Default::default();
         let control = Self {
             me,
             local,
@@ -278,6 +279,7 @@ impl<M: ControlMachine> ControlPlane<M> {
             stop,
             keeper,
             handover_turn,
+            budgets,
         };
         if has_view {
             control.leave_raft().await;

@@ -4,13 +4,13 @@
 
 use std::time::Duration;
 
-use rpc::client;
+use rpc::{client, v1::fleet_client::FleetClient};
 use tokio::time::Instant;
-use tonic::{Code, Request};
+use tonic::{Code, Request, Response, Status};
 use wire::{Message as _, v1};
 
 use super::{
-    COMMAND_BYTES_MAX, ControlMachine, ControlPlane, ProposeError, network::limited, node,
+    COMMAND_BYTES_MAX, ControlMachine, ControlPlane, ProposeError, network::limited, node, service,
     types::RaftId,
 };
 
@@ -40,6 +40,7 @@ impl<M: ControlMachine> ControlPlane<M> {
             metrics.mark_unchanged();
             let leader = self.leader().map(RaftId::from);
             let asked = match leader {
+                _ if self.is_follower() => self.ask_around(command, deadline).await,
                 Some(leader) if leader == self.me => {
                     self.write_as_leader(bytes.clone(), deadline).await
                 }
@@ -70,6 +71,18 @@ impl<M: ControlMachine> ControlPlane<M> {
                 });
             }
         }
+    }
+
+    /// Passes on the command of a read replica that may propose it.
+    pub(crate) async fn propose_for(
+        &self,
+        replica: u32,
+        command: &v1::ControlCommand,
+    ) -> Result<Response<v1::ProposeReply>, Status> {
+        if !self.budgets.take(replica, Instant::now().into()) {
+            return Err(service::too_often());
+        }
+        service::reply_to(self.propose(command, self.call_timeout()).await)
     }
 
     /// Writes a command here. A leader that falls while it waits may never be told: whoever leads
@@ -104,6 +117,11 @@ impl<M: ControlMachine> ControlPlane<M> {
         };
         let (leader, voters) = (self.leader(), self.metrics().voters);
         others.sort_by_key(|id| (!voters.contains(&node(*id)), leader == Some(node(*id))));
+        if self.is_follower() {
+            // Any writer passes a replica's command on, so the connected ones come first.
+            let reports = self.follower.reports.borrow();
+            others.sort_by_key(|id| reports.get(&node(*id)).is_none_or(|it| it.is_stalled));
+        }
         for other in others {
             match self.ask(other, command, deadline).await {
                 Err(ProposeError::NoLeader) => {}
@@ -132,10 +150,16 @@ impl<M: ControlMachine> ControlPlane<M> {
         let channel = tokio::time::timeout_at(connect_by, client::connect(&target)).await;
         let Ok(Ok(channel)) = channel else { return Err(ProposeError::NoLeader) };
         let request = Request::new(v1::ProposeRequest { command: Some(command.clone()) });
-        let mut client = limited(channel);
+        let call = async {
+            if self.is_follower() {
+                FleetClient::new(channel).propose(request).await
+            } else {
+                limited(channel).propose(request).await
+            }
+        };
         let fallen = self.fallen(leader);
         let answered = tokio::select! {
-            answered = tokio::time::timeout_at(deadline, client.propose(request)) => answered,
+            answered = tokio::time::timeout_at(deadline, call) => answered,
             // Worth asking the next leader only if it can tell that it was asked before.
             () = fallen, if !command.request_id.is_empty() => return Err(ProposeError::Unknown),
         };
@@ -154,8 +178,8 @@ impl<M: ControlMachine> ControlPlane<M> {
     /// Returns shortly after this node has stopped taking `leader` for the leader.
     async fn fallen(&self, leader: RaftId) {
         if self.is_follower() {
-            let mut reports = self.follower.reports.subscribe();
-            while self.leader() == Some(node(leader)) && reports.changed().await.is_ok() {}
+            // The writer that passes a command on answers within this time.
+            tokio::time::sleep(self.call_timeout()).await;
         } else {
             let mut metrics = self.local.raft.metrics();
             drop(metrics.wait_for(|metrics| metrics.current_leader != Some(leader)).await);

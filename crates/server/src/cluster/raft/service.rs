@@ -221,20 +221,29 @@ impl raft_server::Raft for RaftService {
             return Err(Status::invalid_argument(message));
         }
         if caller.part == RaftRole::Learner && !self.budgets.take(caller.node, Instant::now()) {
-            return Err(Status::resource_exhausted("this replica proposes commands too often"));
+            return Err(too_often());
         }
-        match self.local.write(command).await {
-            Ok(reply) => Ok(Response::new(ProposeReply { reply: Some(reply) })),
-            Err(ProposeError::NoLeader) => Err(Status::failed_precondition(NOT_LEADER)),
-            Err(error @ (ProposeError::Unknown | ProposeError::Stopped)) => {
-                Err(Status::unavailable(error.to_string()))
-            }
-            Err(error @ ProposeError::Forbidden) => {
-                Err(Status::permission_denied(error.to_string()))
-            }
-            Err(error @ ProposeError::TooLarge { .. }) => {
-                Err(Status::invalid_argument(error.to_string()))
-            }
+        reply_to(self.local.write(command).await)
+    }
+}
+
+pub(super) fn too_often() -> Status {
+    Status::resource_exhausted("this replica proposes commands too often")
+}
+
+/// Encodes the result of another node's proposal.
+pub(super) fn reply_to(
+    result: Result<wire::v1::ControlReply, ProposeError>,
+) -> Result<Response<ProposeReply>, Status> {
+    match result {
+        Ok(reply) => Ok(Response::new(ProposeReply { reply: Some(reply) })),
+        Err(ProposeError::NoLeader) => Err(Status::failed_precondition(NOT_LEADER)),
+        Err(error @ (ProposeError::Unknown | ProposeError::Stopped)) => {
+            Err(Status::unavailable(error.to_string()))
+        }
+        Err(error @ ProposeError::Forbidden) => Err(Status::permission_denied(error.to_string())),
+        Err(error @ ProposeError::TooLarge { .. }) => {
+            Err(Status::invalid_argument(error.to_string()))
         }
     }
 }

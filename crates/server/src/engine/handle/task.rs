@@ -153,7 +153,7 @@ enum Woken {
     Messages(usize),
     Durable,
     Read(LogRead),
-    File(Option<Input>),
+    File(Option<Box<Input>>),
     Time,
 }
 
@@ -213,7 +213,7 @@ impl Task {
                 Some(read) = self.reads.join_next() => {
                     Woken::Read(read.expect("what it does is to wait for another task"))
                 }
-                Some(input) = self.files.next() => Woken::File(input),
+                Some(input) = self.files.next() => Woken::File(input.map(Box::new)),
                 count = self.receiver.recv_many(&mut messages, BATCH_MAX), if takes_in => {
                     Woken::Messages(count)
                 }
@@ -240,7 +240,7 @@ impl Task {
                     self.appending = None;
                 }
                 Woken::Read(read) => inputs.push(self.log_read(read)),
-                Woken::File(input) => inputs.extend(input),
+                Woken::File(input) => inputs.extend(input.map(|input| *input)),
                 Woken::Time => {}
             }
             self.handle(inputs);

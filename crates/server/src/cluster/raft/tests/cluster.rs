@@ -254,7 +254,8 @@ impl Cluster {
         };
         let (lose, forgery) = (Arc::new(AtomicUsize::new(0)), Arc::<Forgery>::default());
         let inner = RaftService::new(plane.local.clone(), peers);
-        let service = RaftServer::new(Lossy { inner, lose: Arc::clone(&lose), forgery: forgery.clone() });
+        let service =
+            RaftServer::new(Lossy { inner, lose: Arc::clone(&lose), forgery: forgery.clone() });
         let ca_pem = to_pem(self.authority.certificate());
         let router = tls::server(&identity, &ca_pem).unwrap().add_service(service);
         let (stop, stopped) = oneshot::channel::<()>();
