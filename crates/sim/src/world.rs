@@ -151,6 +151,12 @@ impl World {
         let limit_ms = self.now_ms + HEAL_MS;
         while self.now_ms < limit_ms && !self.is_calm() {
             self.upgrade_outdated();
+            if limit_ms - self.now_ms < HEAL_MS / 2 {
+                // The simulator's small pieces are too slow for a snapshot of many megabytes.
+                for node in self.hosts.iter_mut().filter_map(|host| host.node.as_mut()) {
+                    node.set_fetch_bytes(replication::FETCH_BYTES);
+                }
+            }
             self.run_until(self.now_ms + 250)?;
         }
         self.run_until(self.now_ms + CALM_MS)?;
