@@ -204,7 +204,7 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     Mutation {
         name: "Raft accepts a barrier from an earlier roster",
         file: "crates/node/src/control/barrier.rs",
-        from: "*epoch != self.epoch",
+        from: "!self.has_writers_of(*epoch)",
         to: "*epoch > self.epoch",
         caught_by: plan!("barrier_needs_roster"),
     },
