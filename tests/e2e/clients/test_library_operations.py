@@ -66,7 +66,9 @@ def test_an_access_key_reaches_every_row(cluster, driver):
     for name in (name for name, row in ROWS.items() if row.has_message_form):
         reply = call(client, name)
         # The node has verified the signature, and then reads the request or denies it.
-        assert "answer" in reply or reply["status"] in (400, 403), (name, reply)
+        # This key may describe a replica, and the empty request names none.
+        statuses = (404,) if name == "DescribeReplica" else (400, 403)
+        assert "answer" in reply or reply["status"] in statuses, (name, reply)
     assert call(client, "GetStatus")["answer"]["node"] == 1
 
 
