@@ -52,13 +52,23 @@ pub(super) async fn confirm_stops(run: &Run<'_>) -> Result<()> {
     retry("the confirmation of a stop", confirm).await
 }
 
-/// Waits until an empty writer has joined, and removes its predecessor if its log asks for that.
+/// Waits until an empty node has joined. Removes a replica's predecessor, and a writer's if its log
+/// asks for that.
 pub(super) async fn admit_successor(run: &Run<'_>, node: &Node) -> Result<()> {
     let (cluster, host) = (run.cluster, node.host);
-    if node.role == Role::Replica {
-        return Ok(());
-    }
     let via = host % run.plan.writers + 1;
+    if node.role == Role::Replica {
+        // No writer can dial the replica, so the cluster cannot tell which member it replaces.
+        let replaced = async || {
+            let own = node.id();
+            ensure!(!node.is_running() || own.is_some(), "it has not joined");
+            match cluster.member_id(via, host).await? {
+                Some(id) if own.is_some_and(|own| id < own) => remove(run, via, id).await,
+                Some(_) | None => Ok(()),
+            }
+        };
+        return retry(&format!("n{host} to join"), replaced).await;
+    }
     let is_blocked = || {
         let log = cluster.log(host).unwrap_or_default();
         log.lines().last().is_some_and(|line| line.contains(DISCARD))
