@@ -76,6 +76,23 @@ def test_no_detour_reaches_a_forbidden_object(example, editor):
     assert s3.get_object(**kept)["Body"].read() == b"sales are up\n"
 
 
+def test_deleting_a_bucket_needs_the_permission_to_delete_all_its_objects(example):
+    """Some stores delete the objects too, and without a key the node cannot look for any."""
+    bucket, objects = f"{S3}scratch", f"{S3}scratch/*"
+    own = allow(["s3:CreateBucket", "s3:DeleteBucket"], bucket)
+    owner = example.client(example.site.user("owner", own, allow("s3:DeleteObject", objects)))
+    owner.create_bucket(Bucket="scratch")
+    for name, statements in {
+        "no-objects": [own],
+        "short-names": [own, allow("s3:DeleteObject", f"{bucket}/?")],
+        "one-denied": [allow("s3:*"), deny("s3:DeleteObject", f"{bucket}/kept/*")],
+    }.items():
+        s3 = example.client(example.site.user(name, *statements))
+        assert error_code(s3.delete_bucket, Bucket="scratch") == "AccessDenied", name
+    owner.delete_bucket(Bucket="scratch")
+    assert not (example.directory / "data/scratch").exists()
+
+
 def test_only_a_signed_md5_binds_the_body_as_the_readme_says(example, editor):
     def put_another_body(headers):
         request = example.port, "PUT", "/reports/order"

@@ -85,6 +85,9 @@ pub struct S3Call {
     pub routed: Routed,
     /// The prefixes of the condition keys that are unknown for this request.
     pub unknown_keys: &'static [&'static str],
+    /// The start of the ARNs of the objects that the store may delete in this call. The client
+    /// needs `s3:DeleteObject` on all of them.
+    pub emptied: Option<String>,
     /// The next step.
     pub next: Next,
 }
@@ -150,7 +153,12 @@ impl S3Rules {
         if request.preflight_method()?.is_some() && target.level() != Level::Service {
             let bare = || Next::Send(StoreRequest::own("OPTIONS", target.path(), String::new()));
             let next = self.store.map_or(Next::Pass, |_| bare());
-            return Ok(S3Call { routed: Routed::default(), unknown_keys: &[], next });
+            return Ok(S3Call {
+                routed: Routed::default(),
+                unknown_keys: &[],
+                emptied: None,
+                next,
+            });
         }
         if query.get("AWSAccessKeyId").is_some() {
             return Err(S3Refusal::SignatureVersion2);
@@ -206,9 +214,10 @@ impl S3Rules {
         permissions.iter_mut().for_each(|one| one.context.extend(keys.clone()));
         let continues_upload =
             query.get("uploadId").is_some() && matches!(row.method, "PUT" | "POST");
+        let emptied = habits::emptied(self.store, &permissions);
         let routed = Routed { permissions, continues_upload, ..Routed::default() };
         let routed = routed.with_connection(request)?;
-        Ok(S3Call { routed, unknown_keys, next: self.next(call, source)? })
+        Ok(S3Call { routed, unknown_keys, emptied, next: self.next(call, source)? })
     }
 
     /// Refuses a bucket without an owner, or with another one than the client expects.

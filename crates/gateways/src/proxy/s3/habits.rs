@@ -6,10 +6,13 @@
 use serde::{Deserialize, Serialize};
 
 use super::{Call, S3Refusal, StoreRequest, headers::COPY_SOURCE, target::FinalSlash};
-use crate::proxy::{
-    Refusal,
-    Refusal::Ambiguous,
-    uri::{self, Query},
+use crate::{
+    Permission,
+    proxy::{
+        Refusal,
+        Refusal::Ambiguous,
+        uri::{self, Query},
+    },
 };
 
 /// SeaweedFS keeps the versions of `KEY` in the folder `KEY.versions`.
@@ -119,6 +122,13 @@ pub(super) fn other_prefixes(store: Option<StoreKind>, query: &Query) -> Vec<&st
             Vec::from_iter(outside.then_some(""))
         }
     }
+}
+
+/// SeaweedFS deletes a bucket with its objects. Without the store's key, the node cannot ask
+/// whether there are any.
+pub(super) fn emptied(store: Option<StoreKind>, permissions: &[Permission]) -> Option<String> {
+    let deletion = permissions.iter().find(|it| store.is_none() && it.action == "s3:DeleteBucket");
+    deletion.map(|Permission { resource, .. }| format!("{resource}/"))
 }
 
 /// Makes SeaweedFS compare an upload with its signed hash, which it ignores for the service `s3`.

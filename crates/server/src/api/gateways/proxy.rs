@@ -72,6 +72,8 @@ struct Allowed {
     reply: Reply,
     /// The account of the client's signature, or else the gateway's.
     account: Option<AccountId>,
+    /// The checks that it has passed.
+    checks: Vec<Check>,
 }
 
 #[tonic::async_trait]
@@ -121,7 +123,11 @@ impl ProxyChecks {
     ) -> Result<Allowed, Failure> {
         let Some(first) = permissions.first() else {
             self.checks.read(gateway, CHECK, |_| ()).await?;
-            return Ok(Allowed { reply: Reply::allow_anonymous(), account: None });
+            return Ok(Allowed {
+                reply: Reply::allow_anonymous(),
+                account: None,
+                checks: Vec::new(),
+            });
         };
         let absent = rule.and_then(|at| rules.router.routes.get(at)?.absent_keys());
         let owner = |resource: &str| rules.s3.owner(resource);
@@ -166,7 +172,7 @@ impl ProxyChecks {
             (Err(Failure::Client(_)), Some(missing)) => return Err(missing.into()),
             (decided, _) => decided?,
         };
-        Ok(Allowed { reply: Reply::allow(principal), account })
+        Ok(Allowed { reply: Reply::allow(principal), account, checks })
     }
 
     /// Returns the subject for the visitors of an account, whose role this is.

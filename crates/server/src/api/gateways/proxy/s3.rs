@@ -6,14 +6,18 @@ use aws_api::{
     ApiError,
     sigv4::{AuthError, ClientRequest},
 };
-use gateways::proxy::{Next, Reply, S3, S3Call, UPLOAD_KEYS};
+use gateways::proxy::{Next, Refusal as ClientRefusal, Reply, S3, S3Call, UPLOAD_KEYS};
+use identity::sts::web_identity::bearer::ANONYMOUS;
 use model::AccountId;
 use node::Node;
-use policy::{Change, NearMiss};
+use policy::{
+    Change, NearMiss,
+    plan::{Filter, Rows},
+};
 
 use super::{Allowed, Asked, Failure, ProxyChecks};
 use crate::{
-    authz::checks::{CHECK, Check, Checks, Refusal, Requester},
+    authz::checks::{CHECK, Check, Checks, Refusal, Requester, plan::Planned},
     runtime::clock,
 };
 
@@ -30,8 +34,13 @@ impl ProxyChecks {
                 return Ok(Reply::error(S3, 403, "GatewayNotAuthorized", message));
             }
         }
-        let S3Call { routed, unknown_keys, next, .. } = rules.s3.resolve(&asked.request)?;
-        let Allowed { reply, account } = self.authorize(asked, routed, unknown_keys).await?;
+        let S3Call { routed, unknown_keys, emptied, next, .. } =
+            rules.s3.resolve(&asked.request)?;
+        let Allowed { reply, account, mut checks } =
+            self.authorize(asked, routed, unknown_keys).await?;
+        if let Some((prefix, check)) = emptied.zip(checks.pop()) {
+            Box::pin(self.may_delete_all(gateway, check, &prefix)).await?;
+        }
         Ok(match (next, &rules.store, account) {
             (Next::Pass, ..) => reply,
             (Next::Answer(answer), ..) => answer,
@@ -50,6 +59,23 @@ impl ProxyChecks {
             }
             _ => return Err(Refusal::Unavailable("the node has no S3 store".to_owned()).into()),
         })
+    }
+
+    /// Refuses unless the client of `passed` may delete every object whose ARN has this prefix.
+    async fn may_delete_all(
+        &self,
+        gateway: &Requester,
+        passed: Check,
+        prefix: &str,
+    ) -> Result<(), Failure> {
+        let action = "s3:DeleteObject".to_owned();
+        let check = Check { action: action.clone(), ..passed };
+        let plan = self.checks.plan(gateway, CHECK, check, Rows::under(prefix)).await?.value;
+        if matches!(plan.outcome, Planned::Filter(Filter::All)) {
+            return Ok(());
+        }
+        let principal = plan.principal.unwrap_or_else(|| ANONYMOUS.to_owned());
+        Err(ClientRefusal::Denied { principal, action, resource: format!("{prefix}*") }.into())
     }
 }
 
