@@ -12,7 +12,7 @@ use std::{
 };
 
 use crdt::{Dot, NodeId, VersionVector};
-use node::Node;
+use node::{Node, NodeStatus};
 use tokio::task::spawn_blocking;
 use wire::{Message as _, v1};
 
@@ -25,6 +25,8 @@ use crate::{
 /// Holds a `SavedWrites`.
 const FILE: &str = "unshared.pb";
 const LOOK_EVERY: Duration = Duration::from_millis(500);
+/// A writer counts as running for this long after its last heartbeat, which covers a new stream.
+const RUNNING_MS: u64 = 10_000;
 /// A writer's copy ends with the list that takes it over this size.
 const BYTES_MAX: usize = 8 << 20;
 
@@ -83,11 +85,13 @@ async fn update(cluster: &Cluster, before: &mut VersionVector) -> Result<bool, S
         logs.retain(|&origin, log| {
             !own.control().is_removed(NodeId(origin)) && have.get(&NodeId(origin)) < last_seq(log)
         });
+        let others = own.writers_status(cluster.core.now());
         // Writes are briefly unshared on their normal way, but this node's vector then advances.
         let is_stalled = |writer: &NodeId| {
             *writer != own.id()
                 && have.get(writer) == before.get(writer)
                 && own.unshared(*writer).next().is_some()
+                && !trails(&others, have.dot(*writer))
         };
         let writers = own.control().writers().map(|entry| entry.node);
         let stalled: Vec<Dot> = writers.filter(is_stalled).map(|it| have.dot(it)).collect();
@@ -98,6 +102,16 @@ async fn update(cluster: &Cluster, before: &mut VersionVector) -> Result<bool, S
         has_changed |= extend(cluster, have).await;
     }
     Ok(has_changed)
+}
+
+/// Returns true if a running third writer has the transaction after `have`. That writer sends it
+/// here, and saves the unshared ones itself. On a narrow link, a second copy would starve the first.
+fn trails(writers: &[NodeStatus], have: Dot) -> bool {
+    writers.iter().any(|it| {
+        it.entry.node != have.actor
+            && it.heard_ms < RUNNING_MS
+            && it.durable.get(&have.actor) > have.counter
+    })
 }
 
 /// Saves the next transactions of the writer whose last transaction here is `have`.
