@@ -5,6 +5,8 @@
 //!
 //! **Must not know:** what keys and values mean.
 
+mod entries;
+
 use std::{
     collections::{BTreeMap, btree_map},
     iter,
@@ -12,15 +14,14 @@ use std::{
     panic, thread,
 };
 
-use crate::Value;
+use self::entries::{Entries, Entry};
+use crate::{Value, steps};
 
 /// Keys that agree in so many bytes are kept together. A key's length and meaning are the
 /// application's: this number is about speed and size, and about how close the count is that
 /// [`ByKey::update_each`] gives. With fewer bytes it may be greater than it has to be; with more it
 /// may miss entries that the application counts together, or part those that it folds together.
 const GROUP_BYTES: usize = 30;
-/// Entries of a group that takes no more room than it needs.
-const SMALL_GROUP: usize = 16;
 /// Groups that are worth a thread: some milliseconds of work.
 const SHARE_GROUPS_MIN: usize = 1 << 14;
 
@@ -77,16 +78,9 @@ impl Group {
 }
 
 #[derive(Clone, Debug)]
-struct Entry<V> {
-    /// The rest of the key.
-    rest: Value,
-    value: V,
-}
-
-#[derive(Clone, Debug)]
 pub(crate) struct ByKey<V> {
     /// Each group's entries by the rest of their keys.
-    groups: BTreeMap<Group, Vec<Entry<V>>>,
+    groups: BTreeMap<Group, Entries<V>>,
 }
 
 impl<V> Default for ByKey<V> {
@@ -95,61 +89,9 @@ impl<V> Default for ByKey<V> {
     }
 }
 
-fn find<V>(entries: &[Entry<V>], rest: &[u8]) -> Result<usize, usize> {
-    // The rest of most keys is one byte, so the first bytes save a call of `memcmp`.
-    entries.binary_search_by(|entry| match (&*entry.rest, rest) {
-        ([own], [other]) => own.cmp(other),
-        (own, _) => own.first().cmp(&rest.first()).then_with(|| own.cmp(rest)),
-    })
-}
-
-/// The entries of a group whose rest begins so.
-fn beginning<'a, V>(entries: &'a [Entry<V>], rest: &[u8]) -> &'a [Entry<V>] {
-    let from = entries.partition_point(|entry| *entry.rest < *rest);
-    let entries = entries.get(from..).unwrap_or_default();
-    let upto = entries.partition_point(|entry| entry.rest.starts_with(rest));
-    entries.get(..upto).unwrap_or_default()
-}
-
-/// Changes one of a group's values. A new entry reserves room for so many `more`. An entry that
-/// becomes blank stays until [`remove_blanks`], and `first_blank` is no later than its position.
-fn update_in<V: Blank, R>(
-    entries: &mut Vec<Entry<V>>,
-    rest: &[u8],
-    (more, first_blank): (usize, &mut usize),
-    update: impl FnOnce(&mut V) -> R,
-) -> R {
-    let (at, known) = match find(entries, rest) {
-        Ok(at) => (at, entries.get_mut(at)),
-        Err(at) => (at, None),
-    };
-    if let Some(Entry { rest: _, value }) = known {
-        let result = update(value);
-        if value.is_blank() {
-            *first_blank = at.min(*first_blank);
-        }
-        return result;
-    }
-    let mut value = V::default();
-    let result = update(&mut value);
-    if !value.is_blank() {
-        if entries.len() < SMALL_GROUP {
-            entries.reserve_exact(1 + more);
-        }
-        entries.insert(at, Entry { rest: rest.into(), value });
-    }
-    result
-}
-
-fn remove_blanks<V: Blank>(entries: &mut Vec<Entry<V>>, first: usize) {
-    if first < entries.len() {
-        entries.extract_if(first.., |entry| entry.value.is_blank()).for_each(drop);
-    }
-}
-
 /// Shows the entries of groups, in order.
 fn show<'a, V: 'a>(
-    groups: impl Iterator<Item = (&'a Group, &'a Vec<Entry<V>>)>,
+    groups: impl Iterator<Item = (&'a Group, &'a Entries<V>)>,
     mut each: impl FnMut(&[u8], &'a V),
 ) {
     let mut key = Vec::new();
@@ -157,9 +99,10 @@ fn show<'a, V: 'a>(
         let (first, length) = group.bytes();
         key.clear();
         key.extend_from_slice(first.get(..length).unwrap_or_default());
-        for Entry { rest, value } in entries {
+        for Entry { rest, value } in entries.iter() {
             key.truncate(length);
             key.extend_from_slice(rest);
+            steps::add(1);
             each(&key, value);
         }
     }
@@ -169,8 +112,7 @@ impl<V: Blank> ByKey<V> {
     /// The value of a key.
     pub(crate) fn get(&self, key: &[u8]) -> Option<&V> {
         let (group, rest) = Group::split(key);
-        let entries = self.groups.get(&group)?;
-        entries.get(find(entries, rest).ok()?).map(|entry| &entry.value)
+        self.groups.get(&group)?.get(rest)
     }
 
     /// The values of keys. Those of one group that follow each other take one search of the tree.
@@ -178,15 +120,15 @@ impl<V: Blank> ByKey<V> {
         &'a self,
         keys: impl IntoIterator<Item = &'k [u8]>,
     ) -> impl Iterator<Item = Option<&'a V>> {
-        let mut last: Option<(Group, &[Entry<V>])> = None;
+        let mut last: Option<(Group, Option<&Entries<V>>)> = None;
         keys.into_iter().map(move |key| {
             let (group, rest) = Group::split(key);
             let entries = match last {
                 Some((last, entries)) if last == group => entries,
-                _ => self.groups.get(&group).map_or(&[][..], Vec::as_slice),
+                _ => self.groups.get(&group),
             };
             last = Some((group, entries));
-            find(entries, rest).ok().and_then(|at| entries.get(at)).map(|entry| &entry.value)
+            entries?.get(rest)
         })
     }
 
@@ -195,9 +137,9 @@ impl<V: Blank> ByKey<V> {
         let (group, rest) = Group::split(key);
         let entries = self.groups.entry(group).or_default();
         let mut first_blank = usize::MAX;
-        let result = update_in(entries, rest, (0, &mut first_blank), update);
-        remove_blanks(entries, first_blank);
-        if entries.is_empty() {
+        let result = entries.update(rest, (0, &mut first_blank), update);
+        entries.tidy(first_blank);
+        if entries.len() == 0 {
             self.groups.remove(&group);
         }
         result
@@ -214,7 +156,7 @@ impl<V: Blank> ByKey<V> {
         let mut changes = changes.into_iter().map(split);
         let (mut next, mut most) = (changes.next(), 0);
         while let Some(((group, _), ..)) = next {
-            let mut update_all = |entries: &mut Vec<Entry<V>>| {
+            let mut update_all = |entries: &mut Entries<V>| {
                 let mut first_blank = usize::MAX;
                 while let Some(((_, rest), key, change)) =
                     next.take_if(|((of, _), ..)| *of == group)
@@ -222,26 +164,23 @@ impl<V: Blank> ByKey<V> {
                     // What else is new is mostly of this group.
                     let more = changes.size_hint().0;
                     let room = (more, &mut first_blank);
-                    update_in(entries, rest, room, |value| update(key, value, change));
+                    entries.update(rest, room, |value| update(key, value, change));
                     next = changes.next();
                 }
-                remove_blanks(entries, first_blank);
-                // Most groups have all their entries at once, and few: no room is left for more.
-                let is_small = entries.len() < SMALL_GROUP;
-                entries.shrink_to(if is_small { 0 } else { 2 * entries.len() });
+                entries.tidy(first_blank);
                 most = most.max(entries.len());
             };
             match self.groups.entry(group) {
                 btree_map::Entry::Occupied(mut known) => {
                     update_all(known.get_mut());
-                    if known.get().is_empty() {
+                    if known.get().len() == 0 {
                         known.remove();
                     }
                 }
                 btree_map::Entry::Vacant(free) => {
-                    let mut entries = Vec::new();
+                    let mut entries = Entries::default();
                     update_all(&mut entries);
-                    if !entries.is_empty() {
+                    if entries.len() > 0 {
                         free.insert(entries);
                     }
                 }
@@ -298,22 +237,26 @@ impl<V: Blank> ByKey<V> {
             .range((from, Bound::Unbounded))
             .flat_map(move |(group, entries)| {
                 let is_first = first == Some(*group);
-                let skipped = entries.partition_point(|e| is_first && *e.rest <= *rest);
-                entries.get(skipped..).unwrap_or_default().iter().map(move |entry| (group, entry))
+                let (behind, all) =
+                    (is_first.then(|| entries.after(&rest)), (!is_first).then(|| entries.iter()));
+                let entries = behind.into_iter().flatten().chain(all.into_iter().flatten());
+                entries.map(move |entry| (group, entry))
             })
+            .inspect(steps::visit)
             .map(|(group, entry)| (group.key(&entry.rest), &entry.value))
     }
 
     /// All whose key begins with `prefix`, in order.
     pub(crate) fn range(&self, prefix: &[u8]) -> impl Iterator<Item = (Box<[u8]>, &V)> {
         let (first, rest) = Group::split(prefix);
-        let rest: Box<[u8]> = rest.into();
+        let rest = Value::from(rest);
         self.groups
             .range(first..)
             .take_while(move |(group, _)| first.begins(group))
             .flat_map(move |(group, entries)| {
-                beginning(entries, &rest).iter().map(move |entry| (group, entry))
+                entries.beginning(rest.clone()).flatten().map(move |entry| (group, entry))
             })
+            .inspect(steps::visit)
             .map(|(group, entry)| (group.key(&entry.rest), &entry.value))
     }
 
@@ -324,7 +267,7 @@ impl<V: Blank> ByKey<V> {
         }
         // They are in one group.
         let (group, rest) = Group::split(prefix);
-        self.groups.get(&group).map_or(0, |entries| beginning(entries, rest).len())
+        self.groups.get(&group).map_or(0, |it| it.beginning(rest.into()).map(<[_]>::len).sum())
     }
 
     /// Whether there is nothing.
@@ -337,7 +280,7 @@ impl<V: Blank> ByKey<V> {
 /// nothing is searched for meanwhile.
 #[derive(Debug)]
 pub(crate) struct Ascending<V> {
-    groups: Vec<(Group, Vec<Entry<V>>)>,
+    groups: Vec<(Group, Entries<V>)>,
     last: Option<Group>,
     of_last: Vec<Entry<V>>,
 }
@@ -373,7 +316,7 @@ impl<V> Ascending<V> {
 
     fn end_group(&mut self) {
         if let Some(group) = self.last.take() {
-            self.groups.push((group, self.of_last.drain(..).collect()));
+            self.groups.push((group, Vec::from_iter(self.of_last.drain(..)).into()));
         }
     }
 
@@ -454,5 +397,40 @@ mod tests {
         assert!(ascending.finish().range(&[]).eq(by_key.range(&[])));
         by_key.update_each(keys.iter().map(|key| (&key[..], ())), |_, value, ()| value.clear());
         assert!(by_key.is_empty(), "nothing is left of a key");
+    }
+
+    #[test]
+    fn a_large_group_is_a_sorted_map_while_it_grows_and_shrinks() {
+        let mut rng = fastrand::Rng::with_seed(1);
+        let (mut by_key, mut map) = (ByKey::<Vec<u32>>::default(), BTreeMap::new());
+        let key = |rest: &[u8]| [&[7; GROUP_BYTES][..], rest].concat();
+        for round in 0..400 {
+            let (is_growing, mut changes) = (round % 200 < 60, BTreeMap::new());
+            for _ in 0..rng.usize(1..60) {
+                let value = Vec::from_iter((is_growing && rng.u8(..4) > 0).then_some(round));
+                changes.insert(key(&[rng.u8(..4), rng.u8(..)]), value);
+            }
+            if round == 330 {
+                changes = map.keys().map(|key: &Vec<u8>| (key.clone(), Vec::new())).collect();
+            }
+            let all = changes.iter().map(|(key, value)| (&**key, value.clone()));
+            let most = by_key.update_each(all, |_, own, value| *own = value);
+            map.extend(changes);
+            map.retain(|_, value| !value.is_empty());
+            assert_eq!(most, map.len());
+            let (one, start) = (key(&[rng.u8(..5), rng.u8(..)]), key(&[rng.u8(..5)]));
+            assert_eq!(by_key.get(&one), map.get(&one));
+            let keys = |all: &mut dyn Iterator<Item = (Box<[u8]>, _)>| {
+                Vec::from_iter(all.map(|(key, _)| key.into_vec()))
+            };
+            let of_map = |keep: &dyn Fn(&[u8]) -> bool| {
+                Vec::from_iter(map.keys().filter(|key| keep(key)).cloned())
+            };
+            assert_eq!(keys(&mut by_key.after(None)), of_map(&|_| true));
+            assert_eq!(keys(&mut by_key.after(Some(&one))), of_map(&|key| *key > *one));
+            let begun = of_map(&|key| key.starts_with(&start));
+            assert_eq!(by_key.count(&start), begun.len());
+            assert_eq!(keys(&mut by_key.range(&start)), begun);
+        }
     }
 }

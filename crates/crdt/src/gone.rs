@@ -5,9 +5,14 @@
 //!
 //! **Must not know:** who is doubted.
 
-use std::{collections::BTreeMap, mem};
+use std::{
+    collections::{BTreeMap, btree_map::Entry},
+    mem,
+};
 
-use crate::{Dot, Name, NodeId, Sibling, VersionVector, covers, each_node, past::name};
+use crate::{
+    Dot, Name, NodeId, Sibling, Value, VersionVector, covers, each_node, past::name, steps,
+};
 
 /// So many take little room, and are looked at one by one.
 const FEW: usize = 32;
@@ -51,7 +56,26 @@ pub struct Overwritten<M>(Kept<M>);
 enum Kept<M> {
     /// At most [`FEW`], in no order.
     Few(Vec<Gone<M>>),
-    Many(BTreeMap<Name, Gone<M>>),
+    Many(BTreeMap<Name, Gone<M>>, Box<Values>),
+}
+
+/// The number of siblings with each value.
+#[derive(Clone, Debug, Default)]
+struct Values(BTreeMap<Option<Value>, usize>);
+
+impl Values {
+    fn add<M>(&mut self, gone: &Gone<M>) {
+        *self.0.entry(gone.sibling.value.clone()).or_default() += 1;
+    }
+
+    fn remove<M>(&mut self, gone: &Gone<M>) {
+        if let Entry::Occupied(mut count) = self.0.entry(gone.sibling.value.clone()) {
+            *count.get_mut() -= 1;
+            if *count.get() == 0 {
+                count.remove();
+            }
+        }
+    }
 }
 
 impl<M> Default for Overwritten<M> {
@@ -70,7 +94,7 @@ impl<M> Overwritten<M> {
     pub fn len(&self) -> usize {
         match &self.0 {
             Kept::Few(few) => few.len(),
-            Kept::Many(many) => many.len(),
+            Kept::Many(many, _) => many.len(),
         }
     }
 
@@ -78,22 +102,42 @@ impl<M> Overwritten<M> {
     pub fn iter(&self) -> impl Iterator<Item = &Gone<M>> {
         let (few, many) = match &self.0 {
             Kept::Few(few) => (few.as_slice(), None),
-            Kept::Many(many) => (&[][..], Some(many)),
+            Kept::Many(many, _) => (&[][..], Some(many)),
         };
-        few.iter().chain(many.into_iter().flat_map(BTreeMap::values))
+        few.iter().chain(many.into_iter().flat_map(BTreeMap::values).inspect(steps::visit))
+    }
+
+    /// Returns the values. Where there are many siblings, each value comes once, the least first.
+    #[doc(hidden)]
+    pub fn values(&self) -> impl Iterator<Item = Option<&Value>> {
+        let (few, many) = match &self.0 {
+            Kept::Few(few) => (few.as_slice(), None),
+            Kept::Many(_, values) => (&[][..], Some(values.0.keys().inspect(steps::visit))),
+        };
+        let few = few.iter().map(|gone| &gone.sibling.value);
+        few.chain(many.into_iter().flatten()).map(Option::as_ref)
+    }
+
+    /// Returns true if a sibling has this value.
+    #[doc(hidden)]
+    pub fn has_value(&self, value: &Option<Value>) -> bool {
+        match &self.0 {
+            Kept::Few(few) => few.iter().any(|gone| gone.sibling.value == *value),
+            Kept::Many(_, values) => values.0.contains_key(value),
+        }
     }
 
     pub(crate) fn get(&self, dot: &Name) -> Option<&Gone<M>> {
         match &self.0 {
             Kept::Few(few) => few.iter().find(|gone| name(&gone.sibling.dot) == *dot),
-            Kept::Many(many) => many.get(dot),
+            Kept::Many(many, _) => many.get(dot),
         }
     }
 
     pub(crate) fn get_mut(&mut self, dot: &Name) -> Option<&mut Gone<M>> {
         match &mut self.0 {
             Kept::Few(few) => few.iter_mut().find(|gone| name(&gone.sibling.dot) == *dot),
-            Kept::Many(many) => many.get_mut(dot),
+            Kept::Many(many, _) => many.get_mut(dot),
         }
     }
 
@@ -107,19 +151,26 @@ impl<M> Overwritten<M> {
                 }
                 few.push(gone);
                 if few.len() > FEW {
-                    let by_dot = |gone: Gone<M>| (name(&gone.sibling.dot), gone);
-                    self.0 = Kept::Many(mem::take(few).into_iter().map(by_dot).collect());
+                    let few = mem::take(few);
+                    self.0 = Kept::Many(BTreeMap::new(), Box::default());
+                    few.into_iter().for_each(|gone| self.push(gone));
                 }
             }
-            Kept::Many(many) => _ = many.insert(name(&gone.sibling.dot), gone),
+            Kept::Many(many, values) => {
+                values.add(&gone);
+                if let Some(replaced) = many.insert(name(&gone.sibling.dot), gone) {
+                    values.remove(&replaced);
+                }
+            }
         }
     }
 
     pub(crate) fn retain(&mut self, mut keep: impl FnMut(&Gone<M>) -> bool) {
         match &mut self.0 {
             Kept::Few(few) => few.retain(keep),
-            Kept::Many(many) => {
-                many.retain(|_, gone| keep(gone));
+            Kept::Many(many, values) => {
+                many.extract_if(.., |_, gone| !keep(gone))
+                    .for_each(|(_, gone)| values.remove(&gone));
                 if many.len() <= FEW {
                     self.0 = Kept::Few(mem::take(many).into_values().collect());
                 }
@@ -135,7 +186,7 @@ impl<M> Overwritten<M> {
                 let heard = few.iter().filter(|gone| covers(deps, &gone.sibling.dot));
                 heard.map(|gone| name(&gone.sibling.dot)).collect()
             }
-            Kept::Many(many) => {
+            Kept::Many(many, _) => {
                 let upto = |node| (node, 0)..=(node, deps.get(&node));
                 let last = nodes(many).filter_map(|node| many.range(upto(node)).next_back());
                 last.map(|(dot, _)| *dot).collect()
@@ -147,10 +198,10 @@ impl<M> Overwritten<M> {
     pub(crate) fn unheard(&self, deps: &VersionVector) -> Vec<&Gone<M>> {
         match &self.0 {
             Kept::Few(few) => few.iter().filter(|gone| !covers(deps, &gone.sibling.dot)).collect(),
-            Kept::Many(many) => {
+            Kept::Many(many, _) => {
                 let after = |node| (node, deps.get(&node) + 1)..=(node, u64::MAX);
                 let after = nodes(many).flat_map(|node| many.range(after(node)));
-                after.map(|(_, gone)| gone).collect()
+                after.map(|(_, gone)| gone).inspect(steps::visit).collect()
             }
         }
     }

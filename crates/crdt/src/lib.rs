@@ -29,6 +29,8 @@ mod restore;
 mod rewind;
 mod slots;
 mod state;
+#[doc(hidden)]
+pub mod steps;
 mod transaction;
 mod value;
 mod vector;

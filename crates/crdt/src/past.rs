@@ -181,6 +181,12 @@ impl<M, C: Cause<M>> PastWith<M, C> {
         doubted.and_then(|doubted| doubted.get(&name(dot))).map_or(&[], Vec::as_slice)
     }
 
+    /// Returns true if any write to a slot is doubted.
+    #[doc(hidden)]
+    pub fn has_doubts(&self, key: &[u8]) -> bool {
+        self.slots.get(key).is_some_and(|slot| !slot.doubted.is_empty())
+    }
+
     /// What stands in a slot, if any of those who wrote it is doubted: siblings that nobody who is
     /// beyond doubt overwrote. If only the doubted wrote a value, it may be as if nobody had: that
     /// is a removal by the first doubter, whether there was one before or it is forgotten.

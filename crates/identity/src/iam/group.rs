@@ -323,9 +323,7 @@ pub(crate) fn mark_member_change(writes: &mut Writes, identity: &Identity, group
 /// that lists a permanent member writes nothing, and may not have seen that member's removal.
 fn mark_grant_change(writes: &mut Writes, identity: &Identity, Link { holder, target }: Link) {
     let key = MEMBERSHIP.key_of(holder.account, holder.id, target.as_str());
-    if identity.feature_level() < SPARED_GRANTS_LEVEL
-        || identity.doubts().gone(&key).any(is_permanent)
-    {
+    if identity.feature_level() < SPARED_GRANTS_LEVEL || identity.doubts().was_permanent(&key) {
         mark_member_change(writes, identity, target);
     }
 }

@@ -87,7 +87,7 @@ impl<T: Ord> SmallSet<T> {
             Self::One(one) => (Some(one), None),
             Self::Many(set) => (None, Some(&**set)),
         };
-        one.into_iter().chain(many.into_iter().flatten())
+        one.into_iter().chain(many.into_iter().flatten().inspect(crdt::steps::visit))
     }
 }
 

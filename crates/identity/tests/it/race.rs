@@ -43,6 +43,7 @@ mod import;
 mod instances;
 mod kept;
 mod nodes;
+mod outage;
 mod pairs;
 pub(crate) mod plan;
 mod reencryption;

@@ -69,6 +69,10 @@ impl Link {
     pub(super) fn rely_on_original(self, identity: &Identity) {
         let key = self.key();
         let stored = identity.slot(&key);
+        let mut values = stored.iter().filter_map(|side| side.value.as_deref());
+        if !values.any(|value| identity.doubts().was_written(&key, Some(value))) {
+            return;
+        }
         let is_copied = |old: &&Sibling<Meta>| {
             old.value.is_some()
                 && stored.iter().any(|it| it.dot != old.dot && it.value == old.value)

@@ -8,7 +8,7 @@
 
 use std::{collections::BTreeMap, ops::RangeInclusive};
 
-use crdt::{Name, NodeId};
+use crdt::{Name, NodeId, steps};
 
 const BITS: u64 = u64::BITS as u64;
 
@@ -80,7 +80,7 @@ impl Dots {
             let bits = u64::from(word.trailing_zeros())..BITS - u64::from(word.leading_zeros());
             bits.filter(move |bit| word >> bit & 1 == 1).map(move |bit| (node, run * BITS + bit))
         });
-        all.filter(move |dot| dots.contains(dot))
+        all.filter(move |dot| dots.contains(dot)).inspect(steps::visit)
     }
 }
 

@@ -4,7 +4,7 @@
 
 use std::{collections::BTreeMap, ops::RangeInclusive, sync::Arc};
 
-use crdt::{Cause as _, Dot, Doubter, Name, Sibling, VersionVector};
+use crdt::{Cause as _, Dot, Doubter, Name, Overwritten, Sibling, Value, VersionVector};
 use wire::transaction::Meta;
 
 use super::{Doubts, Unsettled, name, says_nothing, when::Cause};
@@ -61,6 +61,21 @@ impl Doubts {
     /// What was overwritten in a slot and is not forgotten.
     pub(crate) fn gone(&self, key: &[u8]) -> impl Iterator<Item = &Sibling<Meta>> + use<'_> {
         self.past.gone(key)
+    }
+
+    /// Returns the overwritten values of a slot, without a visit to each write of the same value.
+    pub(crate) fn gone_values(&self, key: &[u8]) -> impl Iterator<Item = &Value> + use<'_> {
+        self.past.overwritten(key).into_iter().flat_map(Overwritten::values).flatten()
+    }
+
+    /// Returns true if an overwritten write gave a slot this value.
+    pub(crate) fn was_written(&self, key: &[u8], value: Option<&[u8]>) -> bool {
+        self.past.overwritten(key).is_some_and(|gone| gone.has_value(&value.map(Value::from)))
+    }
+
+    /// Returns true if an overwritten write made a link without an end, whose value is empty.
+    pub(crate) fn was_permanent(&self, key: &[u8]) -> bool {
+        self.was_written(key, Some(&[]))
     }
 
     /// What a slot was to be read as by who had applied just `upto`, as far as it is not settled.

@@ -109,16 +109,18 @@ impl Doubts {
 
     /// Returns true if a slot holds a grant, or has lately held one.
     pub(crate) fn had_grant(&self, state: &State<Meta>, key: &[u8]) -> bool {
-        self.all_values(state, key).any(|value| is_grant_write(key, Some(value)))
+        field::of(key).can_end()
+            && self.all_values(state, key).any(|value| is_grant_write(key, Some(value)))
     }
 
-    fn all_values<'a>(
+    /// Returns the present and the overwritten values of a slot. They may repeat.
+    pub(crate) fn all_values<'a>(
         &'a self,
         state: &'a State<Meta>,
         key: &[u8],
     ) -> impl Iterator<Item = &'a Value> + use<'a> {
-        let siblings = state.get(key).iter().chain(self.past.gone(key));
-        siblings.filter_map(|sibling| sibling.value.as_ref())
+        let present = state.get(key).iter().filter_map(|sibling| sibling.value.as_ref());
+        present.chain(self.gone_values(key))
     }
 }
 

@@ -305,7 +305,8 @@ impl Doubts {
     /// Returns true if a missed removal doubts a write to a slot, even an overwritten one.
     fn has_missed_doubter(&self, state: &State<Meta>, key: &[u8]) -> bool {
         let writes = state.get(key).iter().chain(self.past.gone(key));
-        writes.flat_map(|write| self.past.doubters(key, &write.dot)).any(Cause::is_missed)
+        self.past.has_doubts(key)
+            && writes.flat_map(|write| self.past.doubters(key, &write.dot)).any(Cause::is_missed)
     }
 
     fn unstable(&self) -> impl Iterator<Item = (Name, &Unsettled)> {

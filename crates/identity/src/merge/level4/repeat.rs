@@ -36,7 +36,7 @@ impl Missed<'_> {
         let record = ACCESS_KEY.key(account, id);
         let is_owners =
             |bytes: &[u8]| v1::AccessKey::decode(bytes).is_ok_and(|it| it.owner == owner.as_str());
-        let mut values = identity.doubts().gone(&record).filter_map(|old| old.value.as_deref());
+        let mut values = identity.doubts().gone_values(&record).map(|value| &**value);
         if self.is_lately_deleted(&record) && values.any(is_owners) {
             for (key, _) in identity.state().range(&Key::entity_prefix(account, id)) {
                 if let Ok(KeyRef { tag, qualifier, .. }) = KeyRef::from_bytes(&key)
@@ -78,6 +78,6 @@ impl Missed<'_> {
 
     fn is_lately_deleted(&self, key: &[u8]) -> bool {
         is_others_write(self.identity, self.ctx.caller, key, None)
-            && self.identity.doubts().gone(key).any(|old| old.value.is_some())
+            && self.identity.doubts().gone_values(key).next().is_some()
     }
 }

@@ -24,7 +24,6 @@ use crate::{
     authz::authorize::{Extra, demand_entity},
     credentials::{api_key, service_credential::unknown_service},
     iam::{
-        group::is_permanent,
         timed::duration_key,
         user_status::{self, UserStatus},
     },
@@ -104,7 +103,7 @@ pub(crate) fn members(
         let counts = (tag, qualifier) == (MEMBERSHIP.tag(), group.as_str())
             && all_ids(identity, Entity { account, id }).iter().all(|id| !listed.contains(id))
             && may_return(identity, call, key)
-            && doubts.gone(key).any(is_permanent)
+            && doubts.was_permanent(key)
             && !doubts.had_grant(identity.state(), key);
         counts.then_some(id)
     };
@@ -150,8 +149,9 @@ impl<'a> Missed<'a> {
                 let deleted = self.deleted(&target.entity()).into_iter().map(|it| it.id);
                 for other in deleted.chain(self.live(target)) {
                     let key = target.slot(owner, other);
-                    let mut former = identity.doubts().gone(&key.to_bytes());
-                    if matches!(part, Part::Link(_)) || !former.any(is_permanent) {
+                    if matches!(part, Part::Link(_))
+                        || !identity.doubts().was_permanent(&key.to_bytes())
+                    {
                         self.repeat(key.id, key.field.tag, &key.field.qualifier);
                     }
                 }

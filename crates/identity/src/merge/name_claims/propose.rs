@@ -138,7 +138,8 @@ impl Identity {
     /// successor, even if the successor's creation is doubted.
     fn was_deleted(&self, Entity { account, id }: Entity) -> bool {
         let head = HEAD.key(account, id);
-        self.doubts().gone(&head).chain(self.state().get(&head)).any(|side| side.value.is_none())
+        self.doubts().was_written(&head, None)
+            || self.state().get(&head).iter().any(|side| side.value.is_none())
     }
 
     /// Claims of the table whose entities have the name no more.

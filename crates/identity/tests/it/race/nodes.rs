@@ -262,7 +262,7 @@ impl World {
     }
 
     /// Makes a call at a node. Returns `None` if the node refuses it.
-    fn operate(
+    pub(super) fn operate(
         &self,
         (at, node): (usize, &mut Node),
         (earlier, links): (&[Operation], &[Link]),
@@ -356,7 +356,7 @@ fn pull(nodes: &mut [Node; 3], to: usize, from: usize) {
     node.seen |= seen;
 }
 
-fn start(plan: &Plan, before: &Identity) -> [Node; 3] {
+pub(super) fn start(plan: &Plan, before: &Identity) -> [Node; 3] {
     let lagging = plan.setup.iter().find_map(|call| call.strip_prefix(LAGGING));
     // Only these nodes record their issues. The serial orders judge sessions without records.
     [(1, 'a'), (2, 'b'), (3, 'c')].map(|(id, name)| {

@@ -37,10 +37,9 @@ const UNDELETE: &str =
 
 /// A line of `pairs.txt`: the calls that precede the race, and those in it.
 #[derive(Clone, Copy)]
-struct Sample(&'static str, &'static str);
+pub(super) struct Sample(pub(super) &'static str, pub(super) &'static str);
 
 struct Run {
-    /// The second has instances.
     worlds: [World; 2],
     histories: usize,
     failures: Vec<String>,
@@ -133,7 +132,7 @@ fn the_pairs_find_the_lost_revocations_of_level_4() {
 
 impl Run {
     fn new() -> Self {
-        Self { worlds: [World::new(), instances::world()], histories: 0, failures: Vec::new() }
+        Self { worlds: worlds(), histories: 0, failures: Vec::new() }
     }
 
     fn world(&self, plan: &str) -> &World {
@@ -204,7 +203,7 @@ impl Run {
 }
 
 impl Sample {
-    fn steps(self, node: char, place: usize) -> String {
+    pub(super) fn steps(self, node: char, place: usize) -> String {
         let [author, boss] = AUTHORS[place];
         let step = |call: &str| match call.contains('!') {
             true => format!("{node} {}", call.replace("{boss}", boss)),
@@ -227,7 +226,12 @@ impl Sample {
     }
 }
 
-fn samples() -> Vec<Sample> {
+/// The second has instances.
+pub(super) fn worlds() -> [World; 2] {
+    [World::new(), instances::world()]
+}
+
+pub(super) fn samples() -> Vec<Sample> {
     let lines = include_str!("../../../testdata/pairs.txt").lines();
     let lines = lines.filter(|line| !line.is_empty() && !line.starts_with('#'));
     lines

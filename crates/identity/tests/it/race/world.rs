@@ -136,6 +136,8 @@ pub(crate) struct World {
     pub(crate) keys: KeyRing,
     request: RequestContext,
     pub(crate) made_keys: Vec<String>,
+    /// For each of those, its call in [`BASE`].
+    pub(super) key_makers: Vec<&'static str>,
     /// The API key of `adm`, which calls as `api`.
     pub(crate) api_key: Option<Held>,
     /// The user `fac`, in a session with a second factor.
@@ -167,6 +169,7 @@ impl World {
             keys: KeyRing::new(vec![(1, [9; 32])], 1),
             request: RequestContext::default(),
             made_keys: Vec::new(),
+            key_makers: Vec::new(),
             api_key: None,
             proven: root(account),
             acting: Vec::new(),
@@ -189,6 +192,7 @@ impl World {
             let words = world.words(&base, call);
             let reply = world.serial(&mut base, &mut names, (&caller, &words), at as u64).unwrap();
             world.made_keys.extend(made_key(&reply));
+            world.key_makers.extend(made_key(&reply).map(|_| BASE[at]));
             if let Reply::CreateServiceSpecificCredential(new) = &reply {
                 world.api_key = PresentedKey::parse(new.secret.expose()).map(Held::ApiKey);
             }
