@@ -12,6 +12,7 @@ from support.cluster import WRITERS, Credentials
 from support.sign_in import ADMINISTRATOR
 
 REPLICA = WRITERS + 1
+BARRIERS = 'writ_requests_total{api="grpc",op="Latest",code="ok"}'
 ATTACHMENT = {"PolicyArn": ADMINISTRATOR}
 ALL = {"PolicyName": "all", "PolicyDocument": policy({"Action": "*"})}
 
@@ -99,6 +100,38 @@ def test_of_concurrent_strict_creations_one_succeeds(cluster, race):
             calls = [pool.submit(code, iam.create_user, UserName=name) for iam in clients]
             assert sorted(call.result() for call in calls) == ["", *["EntityAlreadyExists"] * 2]
             assert cluster.iam(REPLICA).get_user(UserName=name)
+
+
+def test_a_forwarded_strict_call_sees_the_third_writers_last_write(cluster, race):
+    def barriers():
+        return sum(cluster.metric(n, BARRIERS) for n in (2, 3))
+
+    before, calls = barriers(), 30
+    for number in range(calls):
+        tags = [{"Key": "turn", "Value": str(number)}]
+        cluster.iam(2 + number % 2).tag_user(UserName="inline", Tags=tags)
+        strict = cluster.iam(3 - number % 2, prefix="~strict")
+        assert strict.list_user_tags(UserName="inline")["Tags"] == tags
+    # The sequencer asks only when a report is late.
+    assert barriers() - before < calls
+
+
+def test_a_forwarded_strict_call_fails_while_a_replica_is_cut_off(cluster, race):
+    make_user(cluster.iam(1), "holder")
+    cluster.wait()
+    cuts.cut(cluster, REPLICA)
+    iam, who = cluster.iam(3, prefix="~strict"), {"UserName": "holder"}
+    cluster.iam(1).tag_user(Tags=[{"Key": "a", "Value": "1"}], **who)
+    with ThreadPoolExecutor(3) as pool:
+        write = pool.submit(iam.tag_user, Tags=[{"Key": "b", "Value": "2"}], **who)
+        read = pool.submit(code, iam.get_user, **who)
+        secret = pool.submit(iam.create_access_key, **who)
+    cuts.heal(cluster)
+    assert read.result() == "ServiceUnavailable"
+    assert write.exception().response["Error"]["Code"] == "PropagationTimeout"
+    assert "The node deleted access key" in str(secret.exception())
+    assert len(iam.list_user_tags(**who)["Tags"]) == 2
+    assert iam.list_access_keys(**who)["AccessKeyMetadata"][1:] == []
 
 
 def test_a_strict_call_is_authorized_as_its_caller(cluster, race):

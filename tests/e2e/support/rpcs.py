@@ -37,7 +37,7 @@ REFUSED = {
     "Propagation": "WaitForPropagation CompareTokens",
     "Raft": "AppendEntries Vote InstallSnapshot TakeLead",
     "Reads": "Query",
-    "Sequencer": "Forward",
+    "Sequencer": "Forward ForwardAnnounced Announce Report",
     "ServiceCatalog": "PutService DeleteService GetService ListServices",
     "Transfer": "ImportEntities ExportEntities ExportHistory",
     "Renewal": "DescribeCertificate",

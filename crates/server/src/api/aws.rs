@@ -65,7 +65,7 @@ use crate::{
     runtime::random,
     service::{
         call::Guard,
-        dispatch::{self, Answer, Dispatcher, Mode, REACH_WITHIN, Route, Until},
+        dispatch::{self, Announced, Answer, Dispatcher, Mode, REACH_WITHIN, Route, Until},
     },
 };
 
@@ -108,6 +108,7 @@ struct Received<'a> {
     signer: Signer,
     form: Form,
     forwarder: Option<Forwarder>,
+    announced: Option<Arc<Announced>>,
 }
 
 /// The node that answered a call.
@@ -180,7 +181,8 @@ impl AwsHttp {
         let form = read_form(parts, body)?;
         let service = form.service().unwrap_or(Service::Iam);
         let wrong = |error| (service, error);
-        let received = Received { parts, context, body, until, signer, form, forwarder: None };
+        let (forwarder, announced) = (None, None);
+        let received = Received { parts, context, body, until, signer, form, forwarder, announced };
         let cluster = &self.dispatcher.guard.cluster;
         let sequencer = match strict::is_strict(parts.uri.path()) {
             true => strict::other_sequencer(cluster).map_err(wrong)?,
@@ -194,8 +196,7 @@ impl AwsHttp {
         let share = share.map_or_else(|| self.unsigned_slot(client.address.ip()), Ok);
         let _share = share.map_err(wrong)?;
         Ok(if let Some(sequencer) = sequencer {
-            let response = Box::pin(strict::forward(cluster, sequencer, &received)).await;
-            Served::Elsewhere("ForwardStrict", response.map_err(wrong)?)
+            Box::pin(self.forward_strict(sequencer, &received, request_id)).await.map_err(wrong)?
         } else {
             let response = Box::pin(sts::forward(cluster, &received)).await;
             Served::Elsewhere("ForwardSts", response.map_err(|error| wrong(error.api))?)
@@ -210,7 +211,10 @@ impl AwsHttp {
         held: impl Send + 'static,
     ) -> Answer {
         let Received { parts, forwarder, .. } = received;
-        let mode = if strict::is_strict(parts.uri.path()) { Mode::Strict } else { Mode::AsAsked };
+        let mode = match strict::is_strict(parts.uri.path()) {
+            true => Mode::Strict(received.announced.clone()),
+            false => Mode::AsAsked,
+        };
         let request = match self.authenticated(received, request_id).await {
             Ok(request) => request,
             Err(refusal) => return self.refuse(parts, refusal, request_id).await,
@@ -271,7 +275,7 @@ impl AwsHttp {
         received: Received<'_>,
         request_id: &str,
     ) -> Result<Box<dispatch::Request>, (Service, ApiError)> {
-        let Received { parts, mut context, body, until, signer, form, forwarder } = received;
+        let Received { parts, mut context, body, until, signer, form, forwarder, .. } = received;
         let service = form.service().unwrap_or(Service::Iam);
         let wrong = |error| (service, error);
         let token = tokens(parts);
@@ -389,8 +393,7 @@ impl AwsHttp {
         headers.insert(header::CONTENT_TYPE, HeaderValue::from_static(content_type));
         let contested: Vec<String> = contested.iter().map(ToString::to_string).collect();
         let contested = (!contested.is_empty()).then(|| (CONTESTED, contested.join(",")));
-        let fenced: Vec<String> = fenced.iter().map(ToString::to_string).collect();
-        let fenced = (!fenced.is_empty()).then(|| (FENCED, fenced.join(",")));
+        let fenced = fenced_header(&fenced);
         // With a prefix, "not found" and "already exists" also speak for other nodes.
         let removed = (has_prefix && matches!(status, 200 | 404 | 409))
             .then(|| self.may_still_serve())
@@ -413,6 +416,11 @@ impl AwsHttp {
         let ids: Vec<String> = removed.iter().map(|one| one.node.to_string()).collect();
         (!ids.is_empty()).then(|| (MAY_STILL_SERVE, ids.join(",")))
     }
+}
+
+fn fenced_header(nodes: &[crdt::NodeId]) -> Option<(&'static str, String)> {
+    let ids: Vec<String> = nodes.iter().map(ToString::to_string).collect();
+    (!ids.is_empty()).then(|| (FENCED, ids.join(",")))
 }
 
 /// Refuses what no body of this length could make good; gives what the endpoint's prefix asks to

@@ -88,7 +88,7 @@ pub struct Cluster {
     pub(super) drain_turn: Mutex<()>,
     pub(super) leaving: Leaving,
     pub(super) peer_reported: PeerReported,
-    pub(super) read_barrier: ReadBarrier,
+    pub(crate) read_barrier: ReadBarrier,
     pub(super) saved_writes: SavedWrites,
 }
 

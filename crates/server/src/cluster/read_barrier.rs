@@ -11,21 +11,31 @@
 //!
 //! **Must not know:** what the request is.
 
+mod reports;
+
 use std::time::Duration;
 
 use crdt::{VersionVector, advance};
+use node::Node;
 use thiserror::Error;
 use tokio::{
     sync::Mutex,
     time::{Instant, timeout, timeout_at},
 };
 use tonic::Status;
-use wire::{transaction::decode_vector, v1};
+use wire::{
+    transaction::{decode_vector, encode_vector},
+    v1,
+};
 
+use self::reports::Reports;
 use crate::{
     cluster::Cluster,
     engine::handle::{Core, NotReached, Stopping},
 };
+
+/// The time after which the sequencer asks the writers itself. A report needs one way of a link.
+const REPORTS_WITHIN: Duration = Duration::from_millis(500);
 
 /// Why this node's state may not be the latest.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
@@ -49,13 +59,16 @@ type Asked = Result<Result<(u64, Vec<v1::LatestReply>), String>, Stopping>;
 
 /// What the writers said last, and when they were asked.
 #[derive(Default)]
-pub struct ReadBarrier(Mutex<Option<(Instant, Asked)>>);
+pub struct ReadBarrier {
+    last: Mutex<Option<(Instant, Asked)>>,
+    pub(crate) reports: Reports,
+}
 
 impl ReadBarrier {
     /// What they say to a question that is put after this was called, by whoever puts it.
     async fn or_ask<F: Future<Output = Asked>>(&self, ask: impl FnOnce() -> F) -> Asked {
         let called = Instant::now();
-        let mut last = self.0.lock().await;
+        let mut last = self.last.lock().await;
         if let Some((at, asked)) = &*last
             && *at > called
         {
@@ -73,6 +86,27 @@ impl ReadBarrier {
 /// # Errors
 /// When a writer cannot be asked, or this node does not get there within `limit`.
 pub async fn reached(cluster: &Cluster, limit: Duration) -> Result<(), NotLatest> {
+    covers_all(&cluster.core, limit, || ask_writers(cluster)).await
+}
+
+/// As [`reached`], for a call that another writer has announced with this ticket.
+pub(crate) async fn reached_since(
+    cluster: &Cluster,
+    ticket: &v1::Ticket,
+    limit: Duration,
+) -> Result<(), NotLatest> {
+    let reported = || async {
+        let (epoch, writers) = cluster.writers.others(cluster)?;
+        let writers: Vec<_> = writers.into_iter().map(|((node, _), _)| node).collect();
+        match timeout(REPORTS_WITHIN, cluster.read_barrier.reports.of(&writers, ticket)).await {
+            Ok(latest) => Ok(Ok((epoch, latest))),
+            Err(_) => ask_writers(cluster).await,
+        }
+    };
+    covers_all(&cluster.core, limit, reported).await
+}
+
+async fn ask_writers(cluster: &Cluster) -> Asked {
     let within = cluster.control.call_timeout();
     let ask = || {
         cluster.writers.ask_all(cluster, move |mut writer| async move {
@@ -80,7 +114,22 @@ pub async fn reached(cluster: &Cluster, limit: Duration) -> Result<(), NotLatest
             answer.unwrap_or_else(|_| Err(Status::deadline_exceeded("it does not answer")))
         })
     };
-    covers_all(&cluster.core, limit, || cluster.read_barrier.or_ask(&ask)).await
+    cluster.read_barrier.or_ask(ask).await
+}
+
+/// Returns this writer's answer to a barrier.
+pub(crate) fn latest(node: &Node) -> Result<v1::LatestReply, &'static str> {
+    // Its log may have lost its end.
+    if node.fenced().is_some() {
+        return Err("it lost its own writes and must be removed");
+    }
+    // It may have known of a writer that the caller does not know.
+    if node.control().cluster_id().is_empty() {
+        return Err("it has just started, and does not know the members yet");
+    }
+    // No answer has left before this covered it.
+    let durable = Some(encode_vector(node.durable()));
+    Ok(v1::LatestReply { durable, epoch: node.control().shared_epoch() })
 }
 
 async fn covers_all<F>(core: &Core, limit: Duration, ask: impl Fn() -> F) -> Result<(), NotLatest>

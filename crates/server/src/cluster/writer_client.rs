@@ -170,7 +170,10 @@ impl WriterClient {
     }
 
     /// The other writers, connected ones first, and the epoch of the roster that names them.
-    fn others(&self, cluster: &Cluster) -> Result<(u64, Vec<(Writer, NodeState)>), Stopping> {
+    pub(super) fn others(
+        &self,
+        cluster: &Cluster,
+    ) -> Result<(u64, Vec<(Writer, NodeState)>), Stopping> {
         let (epoch, writers) = cluster.core.peek(|node| {
             let others = node.other_writers().into_iter();
             let others =

@@ -32,6 +32,7 @@ use node::{Refusal, Scope, WaitOutcome};
 use tracing::Instrument as _;
 
 use self::passwords::{guess, hash_passwords, too_many};
+pub(crate) use self::strict::{Announced, finish_wait};
 pub(super) use self::until::read_everywhere;
 use super::{
     Error,
@@ -118,15 +119,15 @@ pub struct Until {
 }
 
 /// Whether a call came through `/~strict/`, which replaces its [`Until`].
-#[derive(Clone, Copy, Default)]
+#[derive(Clone, Default)]
 pub(crate) enum Mode {
     #[default]
     AsAsked,
-    Strict,
+    Strict(Option<Arc<Announced>>),
 }
 
 /// The way by which a call reached this node.
-#[derive(Clone, Copy, Default)]
+#[derive(Clone, Default)]
 pub(crate) struct Route {
     pub(crate) mode: Mode,
     pub(crate) forwarder: Option<Forwarder>,
@@ -258,8 +259,8 @@ async fn recorded(
     };
     let result = match (parsed, route.mode) {
         (Ok(parsed), Mode::AsAsked) => carry_out(dispatcher, request, parsed).await,
-        (Ok(parsed), Mode::Strict) => {
-            Box::pin(strict::carry_out(dispatcher, request, parsed)).await
+        (Ok(parsed), Mode::Strict(announced)) => {
+            Box::pin(strict::carry_out(dispatcher, request, parsed, announced)).await
         }
         (Err(error), _) => Err(error.into()),
     };
@@ -345,6 +346,16 @@ async fn carry_out(
             Box::pin(read_barrier::reached(&dispatcher.guard.cluster, REACH_WITHIN)).await;
         reached.map_err(Error::unavailable)?;
     }
+    perform(dispatcher, request, call, None).await
+}
+
+/// Runs a call once this node has the state that it needs.
+async fn perform(
+    dispatcher: &Dispatcher,
+    request: Box<Request>,
+    call: Call,
+    announced: Option<&Announced>,
+) -> Result<Done, Refused> {
     let caller = || {
         let missing = || ApiError::from(AuthError::MissingAuthenticationToken);
         request.caller.as_ref().ok_or_else(missing)
@@ -382,7 +393,7 @@ async fn carry_out(
         }
         Call::Command(command) => {
             let caller = caller()?;
-            Box::pin(write_and_wait(dispatcher, &request, caller, command)).await
+            Box::pin(write_and_wait(dispatcher, &request, (caller, command), announced)).await
         }
     }
 }
@@ -405,8 +416,8 @@ async fn issue(
 async fn write_and_wait(
     dispatcher: &Dispatcher,
     request: &Request,
-    caller: &Caller,
-    command: Command,
+    (caller, command): (&Caller, Command),
+    announced: Option<&Announced>,
 ) -> Result<Done, Refused> {
     let cluster = &dispatcher.guard.cluster;
     let Until { latest: _, visible, confirmed, propagated: _ } = request.until.clone();
@@ -422,7 +433,10 @@ async fn write_and_wait(
     }
     let mut fenced = Vec::new();
     let waited = async {
-        if let Some(scope) = visible {
+        // Only this node can withdraw a secret.
+        if let Some(announced) = announced.filter(|_| !withdraw::has_secret(&reply)) {
+            announced.leave_wait();
+        } else if let Some(scope) = visible {
             fenced = Box::pin(until::propagated(cluster, scope, &token)).await?;
         }
         if confirmed { Box::pin(until::confirmed(cluster, &token)).await } else { Ok(()) }

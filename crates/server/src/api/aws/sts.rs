@@ -4,7 +4,7 @@
 //! replica asks one writer at a time, because an MFA code works once. It returns a session only
 //! once it has the state that issued the session.
 
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 
 use aws_api::{ApiError, Service, protocol::form::Form};
 use bytes::Bytes;
@@ -30,7 +30,7 @@ use crate::{
     },
     service::{
         Error,
-        dispatch::{REACH_WITHIN, Until},
+        dispatch::{Announced, REACH_WITHIN, Until},
     },
 };
 
@@ -118,6 +118,14 @@ async fn first_live(cluster: &Cluster, writers: &[Writer]) -> Option<NodeId> {
 /// Runs at the writer.
 #[tonic::async_trait]
 impl AwsHandler for AwsHttp {
+    async fn serve_strict(
+        &self,
+        request: v1::ConsoleRequest,
+        announced: Option<Arc<Announced>>,
+    ) -> Result<v1::ConsoleResponse, Error> {
+        self.sequence(request, announced).await
+    }
+
     async fn serve_sts(
         &self,
         request: v1::ConsoleRequest,

@@ -1,6 +1,8 @@
 //! Requests that arrive over gRPC for another protocol: the HTTP requests that a read replica
 //! forwards to a writer, and Envoy's checks. `commands/serve` gives the gRPC listener the handlers.
 
+use std::sync::Arc;
+
 use crdt::NodeId;
 use futures_util::{
     StreamExt as _,
@@ -16,7 +18,7 @@ use super::request::context;
 use crate::{
     audit::record::Forwarder,
     authz::check::{Refusal, Requester},
-    service::Error,
+    service::{Error, dispatch::Announced},
 };
 
 /// A response, then further parts of its body. An error is the reason why the body ends early.
@@ -38,7 +40,14 @@ pub(crate) trait ForwardedHandler: Send + Sync {
 
 /// Serves the AWS calls that other nodes forward: writers' strict calls, and replicas' STS calls.
 #[tonic::async_trait]
-pub(crate) trait AwsHandler: ForwardedHandler {
+pub(crate) trait AwsHandler: Send + Sync {
+    /// Runs at the sequencer. An error means that the call did not run.
+    async fn serve_strict(
+        &self,
+        request: v1::ConsoleRequest,
+        announced: Option<Arc<Announced>>,
+    ) -> Result<v1::ConsoleResponse, Error>;
+
     /// Keeps `share` until the call ends. An error means that the call did not run.
     async fn serve_sts(
         &self,

@@ -22,7 +22,7 @@ use wire::{
 use super::{Guard, counted, status};
 use crate::{
     authn::sigv4::{day_keys, is_near},
-    cluster::membership::drain,
+    cluster::{membership::drain, read_barrier},
     config::{KeyLimit, SigningKeySettings},
     engine::handle::Core,
     runtime::clock,
@@ -180,7 +180,7 @@ impl Peers {
         if caller.role == Role::Writer && is_connected() == Ok(false) {
             cluster.redial.notify_waiters();
         }
-        cluster.core.peek(latest).map_err(status)?.map_err(Status::unavailable)
+        cluster.core.peek(read_barrier::latest).map_err(status)?.map_err(Status::unavailable)
     }
 
     fn members(&self, request: &Request<v1::MembersRequest>) -> Result<v1::MembersReply, Status> {
@@ -236,21 +236,6 @@ pub(super) fn key_limit<T>(
 
 fn queue_full() -> Status {
     Status::resource_exhausted("the usage queue is full")
-}
-
-/// What a writer has answered with, and which roster it knows; else why it does not know.
-fn latest(node: &Node) -> Result<v1::LatestReply, &'static str> {
-    // Its log may have lost its end.
-    if node.fenced().is_some() {
-        return Err("it lost its own writes and must be removed");
-    }
-    // It may have known of a writer that the caller does not know.
-    if node.control().cluster_id().is_empty() {
-        return Err("it has just started, and does not know the members yet");
-    }
-    // No answer has left before this covered it.
-    let durable = Some(transaction::encode_vector(node.durable()));
-    Ok(v1::LatestReply { durable, epoch: node.control().shared_epoch() })
 }
 
 /// Derives a signing key. That there is none is said only from a state that has all the asker has:
@@ -400,7 +385,10 @@ impl Peer for Peers {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::engine::handle::tests::{account, start};
+    use crate::{
+        cluster::read_barrier::latest,
+        engine::handle::tests::{account, start},
+    };
 
     #[tokio::test]
     async fn only_who_has_all_that_a_replica_has_tells_it_that_a_key_is_none() {

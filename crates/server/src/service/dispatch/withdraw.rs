@@ -43,6 +43,11 @@ pub(super) async fn withdraw(
     *message += &format!(". The secret of {name} is lost: delete it, then repeat the call");
 }
 
+/// Returns true if a failed wait would lose a secret of this reply.
+pub(super) fn has_secret(reply: &Reply) -> bool {
+    matches!(reply, Reply::ResetServiceSpecificCredential(_)) || deletion(reply).is_some()
+}
+
 fn deletion(reply: &Reply) -> Option<(String, Command)> {
     if let Reply::CreateAccessKey(key) = reply {
         let delete = DeleteAccessKey { user: key.user.clone(), key_id: key.id.to_string() };
