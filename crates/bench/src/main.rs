@@ -33,6 +33,7 @@ mod install;
 mod load;
 mod operators;
 mod ops;
+mod outage;
 mod policy;
 mod process;
 mod propagation;
@@ -43,6 +44,7 @@ mod scale;
 mod sessions;
 mod sets;
 mod steal;
+mod wide_area;
 mod workload;
 mod writes;
 
@@ -83,6 +85,10 @@ enum Benchmark {
     Fleet,
     /// Writes while one member is down, slow or intermittently available.
     Faults,
+    /// Repeated calls early and late in a long outage of one writer.
+    Outage,
+    /// One write across three distant sites, beside etcd.
+    WideArea,
     /// A node catching up from its peers' logs after being offline.
     CatchUp,
     /// A node joining from a snapshot, because its peers' logs are truncated.
@@ -131,7 +137,7 @@ struct Arguments {
     #[arg(long, default_value_t = 100_000)]
     #[arg(value_parser = clap::value_parser!(u64).range(1..=20_000_000))]
     users: u64,
-    /// Number of transactions that the node misses in `catch-up`, and of sessions in `sessions`.
+    /// Number of transactions that the node misses in `catch-up`, `outage` and `sessions`.
     #[arg(long, default_value_t = 100_000)]
     #[arg(value_parser = clap::value_parser!(u64).range(1..=5_000_000))]
     transactions: u64,
@@ -151,7 +157,8 @@ struct Arguments {
     policies: Option<PathBuf>,
     /// Measures only the parts whose name contains this text; can be repeated. `checks` has each
     /// protocol, `peers`, `during writes`, `conditions and sessions` and `embedded`;
-    /// `writes` has `N clients`; `scale` has `snapshot`, `join` and `checks`.
+    /// `writes` has `N clients`; `outage` has each command;
+    /// `scale` has `snapshot`, `join` and `checks`.
     #[arg(long)]
     only: Vec<String>,
     /// The `writ` binary to measure (default: `WRIT_BIN`, or the one beside this program).
@@ -176,9 +183,9 @@ struct Arguments {
 fn main() -> ExitCode {
     let arguments = Arguments::parse();
     // One client thread leaves the other cores to the servers, and hands no call to another thread.
-    use Benchmark::{Checks, Faults, Propagation, Scale, Writes};
+    use Benchmark::{Checks, Faults, Outage, Propagation, Scale, Writes};
     let mut runtime =
-        if matches!(arguments.benchmark, Checks | Faults | Propagation | Scale | Writes) {
+        if matches!(arguments.benchmark, Checks | Faults | Outage | Propagation | Scale | Writes) {
             Builder::new_current_thread()
         } else {
             Builder::new_multi_thread()
@@ -228,6 +235,8 @@ async fn run(arguments: Arguments) -> Result<String, Error> {
         Benchmark::Bootstrap => {
             return print(&catch_up::bootstrap(&setting, entities).await?, json);
         }
+        Benchmark::Outage => return print(&outage::run(&setting, transactions).await?, json),
+        Benchmark::WideArea => return print(&wide_area::run(&setting).await?, json),
         Benchmark::Sessions => return print(&sessions::run(&setting, transactions).await?, json),
         Benchmark::Backup => return print(&catch_up::backup::run(&setting, users).await?, json),
         Benchmark::Writes => {

@@ -1,6 +1,8 @@
-//! Runs three etcd nodes without TLS or authentication, and writes to their leader.
+//! Runs three etcd nodes without TLS or authentication, and writes to them.
 
-use std::{path::Path, process::Command, time::Duration};
+use std::{net::SocketAddr, path::Path, process::Command, time::Duration};
+
+use futures_util::future::try_join_all;
 
 use crate::{
     error::Error,
@@ -9,12 +11,30 @@ use crate::{
     load::{Latencies, closed_loop},
     ops::{self, Ops},
     process::{Server, free_addresses},
+    relay::Relay,
 };
 
 const PUT: &str = "/etcdserverpb.KV/Put";
 
 /// A running cluster.
-pub(crate) struct Etcd(Vec<Server>);
+pub(crate) struct Etcd {
+    nodes: Vec<Server>,
+    /// In front of each node's port for its peers, if the cluster has any.
+    pub(crate) relays: Vec<Relay>,
+}
+
+/// A connection to one node.
+#[derive(Clone)]
+pub(crate) struct Client(Method);
+
+impl Client {
+    /// Puts a small value under one of a writer's 32 keys.
+    pub(crate) async fn put(&mut self, writer: usize, number: u64) -> Result<(), Error> {
+        let key = format!("writer-{writer}/bench-{}", number % 32);
+        self.0.call::<()>(http2::framed(&[Put { key, value: number.to_string() }])).await?;
+        Ok(())
+    }
+}
 
 #[derive(prost::Message)]
 struct Put {
@@ -26,61 +46,70 @@ struct Put {
 
 impl Etcd {
     pub(crate) async fn start(place: &Path) -> Result<Self, Error> {
+        let [clients @ .., a, b, c] = free_addresses::<6>()?;
+        Self::start_at(place, [clients, [a, b, c], [a, b, c]], Vec::new()).await
+    }
+
+    pub(crate) async fn start_relayed(place: &Path) -> Result<Self, Error> {
+        let [clients @ .., a, b, c, x, y, z] = free_addresses::<9>()?;
+        let relays = [(x, a), (y, b), (z, c)].map(|(at, to)| Relay::start(at, to));
+        Self::start_at(place, [clients, [a, b, c], [x, y, z]], try_join_all(relays).await?).await
+    }
+
+    async fn start_at(
+        place: &Path,
+        [clients, peers, advertised]: [[SocketAddr; 3]; 3],
+        relays: Vec<Relay>,
+    ) -> Result<Self, Error> {
         let program = install::from_conda("etcd", "3.4").await?;
-        let addresses: [_; 6] = free_addresses()?;
-        let (clients, peers) = addresses.split_at(3);
-        let members = peers.iter().map(|peer| format!("n{}=http://{peer}", peer.port()));
-        let members = members.collect::<Vec<_>>().join(",");
-        let spawn = |(client, peer): (&std::net::SocketAddr, &std::net::SocketAddr)| {
-            Server::spawn(place, *client, |directory| {
+        let members = [0, 1, 2].map(|at| format!("n{at}=http://{}", advertised[at])).join(",");
+        let spawn = |at: usize| {
+            Server::spawn(place, clients[at], |directory| {
                 let mut command = Command::new(&program);
-                command
-                    .args([
-                        format!("--name=n{}", peer.port()),
-                        format!("--initial-cluster={members}"),
-                    ])
-                    .arg(format!("--data-dir={}", directory.join("data").display()))
-                    .args(
-                        ["listen", "advertise"]
-                            .map(|to| format!("--{to}-client-urls=http://{client}")),
-                    )
-                    .args(
-                        ["listen", "initial-advertise"]
-                            .map(|to| format!("--{to}-peer-urls=http://{peer}")),
-                    )
-                    .env("GOGC", "800");
+                command.env("GOGC", "800").args([
+                    format!("--name=n{at}"),
+                    format!("--initial-cluster={members}"),
+                    format!("--data-dir={}", directory.join("data").display()),
+                    format!("--listen-client-urls=http://{}", clients[at]),
+                    format!("--advertise-client-urls=http://{}", clients[at]),
+                    format!("--listen-peer-urls=http://{}", peers[at]),
+                    format!("--initial-advertise-peer-urls=http://{}", advertised[at]),
+                ]);
                 Ok(command)
             })
         };
-        let spawned: Result<Vec<_>, _> = clients.iter().zip(peers).map(spawn).collect();
+        let spawned: Result<Vec<_>, _> = (0..clients.len()).map(spawn).collect();
         let mut nodes = Vec::new();
         for node in spawned? {
             let node = node.listening().await?;
             ops::until(&metrics(&node), "etcd_server_has_leader", |has| has > 0.0).await?;
             nodes.push(node);
         }
-        Ok(Self(nodes))
+        Ok(Self { nodes, relays })
     }
 
     pub(crate) fn pids(&self) -> Vec<u32> {
-        self.0.iter().map(Server::pid).collect()
+        self.nodes.iter().map(Server::pid).collect()
     }
 
     /// Puts small values under 32 keys for each client. The clients share a connection, as those of
     /// etcd's own library do.
     pub(super) async fn put(&self, count: usize, length: Duration) -> Result<Latencies, Error> {
-        let method = Method::plain(self.leader().await?, PUT).await?;
-        let clients = (0..count).map(|client| (method.clone(), client)).collect();
-        closed_loop(clients, length, |(mut method, client), number| async move {
-            let key = format!("writer-{client}/bench-{}", number % 32);
-            method.call::<()>(http2::framed(&[Put { key, value: number.to_string() }])).await?;
-            Ok((method, client))
+        let shared = Client(Method::plain(self.leader().await?, PUT).await?);
+        let clients = (0..count).map(|writer| (shared.clone(), writer)).collect();
+        closed_loop(clients, length, |(mut client, writer), number| async move {
+            client.put(writer, number).await?;
+            Ok((client, writer))
         })
         .await
     }
 
+    pub(crate) async fn client_of(&self, node: usize) -> Result<Client, Error> {
+        Ok(Client(Method::plain(&self.nodes[node].address, PUT).await?))
+    }
+
     async fn leader(&self) -> Result<&str, Error> {
-        for node in &self.0 {
+        for node in &self.nodes {
             if ops::gauge(&metrics(node), "etcd_server_is_leader").await == Some(1.0) {
                 return Ok(&node.address);
             }
