@@ -134,7 +134,7 @@ fn proof_before_loosening() {
 fn late_step_is_refused() {
     let again = leased_replica().restart(1, 0).settle().restart(1, LEASE_MS).settle();
     let fenced = again.connect(&[]).revoke().raft(&[1], Mute);
-    fenced.direct(RepeatLease(1, 3)).restart(1, 0).pause(RAFT_MS).check();
+    fenced.direct(RepeatLease(1, 2)).restart(1, 0).pause(RAFT_MS).check();
 }
 
 /// The replica has a proof from two removed writers. It learns of their removal together with its
