@@ -238,7 +238,7 @@ impl World {
     }
 
     /// Gives a replica its view of the newest state among the writers to which it has a stream.
-    fn follow_writers(&mut self, at: usize) {
+    pub(crate) fn follow_writers(&mut self, at: usize) {
         let host = &self.hosts[at];
         let writers = host.streams.keys().filter(|writer| self.can_agree(at, **writer));
         let version = writers.map(|writer| self.hosts[*writer].version).max();

@@ -33,6 +33,9 @@ struct Way {
 /// All of them.
 #[derive(Default)]
 pub(crate) struct Network {
+    /// Whether a replica gets its view as a stream opens, as from a real writer. Otherwise the view
+    /// comes later, and a stream that ends at once brings none.
+    pub(crate) opens_with_view: bool,
     ways: BTreeMap<(usize, usize), Way>,
     sessions: u64,
 }
@@ -104,6 +107,9 @@ impl World {
         for (at, peer) in [(taker, dialer), (dialer, taker)] {
             let peer = self.hosts[peer].id;
             self.handle(at, Input::PeerUp { peer, session });
+        }
+        if self.network.opens_with_view {
+            self.follow_writers(dialer);
         }
     }
 

@@ -156,6 +156,7 @@ impl World {
                 for node in self.hosts.iter_mut().filter_map(|host| host.node.as_mut()) {
                     node.set_fetch_bytes(replication::FETCH_BYTES);
                 }
+                self.network.opens_with_view = true;
             }
             self.run_until(self.now_ms + 250)?;
         }
