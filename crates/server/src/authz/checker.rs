@@ -12,7 +12,7 @@ use identity::{
     authz::question::{Ownership, Question, account_in},
     reports::service_access::ServiceUse,
 };
-use model::{AccountId, Timestamp, UniqueId};
+use model::{AccountId, Credential, Timestamp, UniqueId};
 use node::Node;
 use policy::{Document, Verdict};
 use quick_cache::sync::Cache;
@@ -30,6 +30,8 @@ use crate::{
 };
 
 const CREDENTIALS_MAX: usize = 10_000;
+/// A longer session has large policies, which would take too much of the cache's memory.
+const CACHED_CLAIMS_BYTES_MAX: usize = 1536;
 
 /// A check's subject, after the node has verified any signature.
 #[derive(Clone, Copy)]
@@ -60,7 +62,7 @@ pub(super) struct Asked<'a> {
 
 /// Decides checks and records the use of services.
 pub struct Checker {
-    /// The last validated long-term credential of each principal.
+    /// Sessions by their keys, and the last validated long-term credential of each principal.
     credentials: Cache<UniqueId, Arc<ValidCaller>>,
     pub(crate) cache: Arc<PolicyCache>,
     pub(super) service_uses: Arc<ServiceUses>,
@@ -230,14 +232,21 @@ impl Checker {
 
     /// Confirms that a credential has not expired or been revoked since its verification.
     fn validate(&self, call: Call<'_>, caller: &Caller) -> Result<Arc<ValidCaller>, ApiError> {
-        let (identity, id) = (call.node.identity(), caller.unique_id());
+        let id = match caller.credential {
+            Credential::Session { key, .. } => key,
+            Credential::AccessKey(_)
+            | Credential::ApiKey { .. }
+            | Credential::Certificate(_)
+            | Credential::Node(_) => caller.unique_id(),
+        };
+        let identity = call.node.identity();
         let cached = self.credentials.get(&id).filter(|valid| valid.caller() == caller);
         if let Some(valid) = cached.filter(|valid| valid.is_current(identity, call.now)) {
             return Ok(valid);
         }
         let valid = ValidCaller::new(identity, caller.clone(), call.now).map(Arc::new);
         let valid = valid.ok_or_else(|| aws_api::error_of(&Error::InvalidClientTokenId))?;
-        if caller.session.is_none() {
+        if caller.session.iter().all(|it| it.claims.expose().len() <= CACHED_CLAIMS_BYTES_MAX) {
             self.credentials.insert(id, Arc::clone(&valid));
         }
         Ok(valid)

@@ -1,17 +1,22 @@
 //! Credentials that the calls of a history hand out. `new!CALL` uses the newest one that works at
 //! the node, and `old!CALL` the oldest. A client can take a credential to any node.
 
+use std::sync::Arc;
+
 use identity::{
-    Authority, Caller, Command, Ctx, Identity, KeyRing, Reply, authorize,
+    Authority, Caller, Command, Ctx, Identity, KeyRing, Reply, ValidCaller, authorize,
     console::{login, session},
     credentials::api_key::PresentedKey,
     find_key, open_claims, open_session,
     sts::Credentials,
 };
 use model::{Secret, Timestamp, UniqueId};
-use wire::{Message as _, v1};
+use wire::{Message as _, transaction::Transaction, v1};
 
-use super::world::{World, entropy};
+use super::{
+    plan::Plan,
+    world::{World, entropy},
+};
 use crate::{
     console::LIMITS,
     history::{ACCOUNT, BEGIN_SECS},
@@ -31,6 +36,25 @@ pub(crate) enum Held {
 }
 
 impl Held {
+    /// Applies a node's log. A cached copy of the credential must never outlast a revocation.
+    pub(super) fn assert_cache_ends_with_it(
+        &self,
+        world: &World,
+        (before, log): (&Identity, &[Arc<Transaction>]),
+        plan: &Plan,
+    ) {
+        let (mut identity, mut cached) = (before.clone(), None::<ValidCaller>);
+        let now = Timestamp::from_secs(BEGIN_SECS);
+        for transaction in log {
+            identity.apply(transaction).unwrap();
+            let validate = |caller| ValidCaller::new(&identity, caller, now);
+            match cached.as_ref().filter(|it| it.is_current(&identity, now)) {
+                Some(it) => assert!(validate(it.caller().clone()).is_some(), "cached: {plan}"),
+                None => cached = self.caller(world, &identity).and_then(validate),
+            }
+        }
+    }
+
     /// Returns the credential that a reply hands out.
     pub(crate) fn of(call: &Call, reply: &Reply) -> Option<Self> {
         let session = match reply {

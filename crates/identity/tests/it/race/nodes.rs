@@ -213,6 +213,9 @@ impl World {
         assert!(is_modelled || !previews.is_empty(), "too long: {plan}");
         self.assert_converged(plan, &a.identity, [&b.identity, &c.identity, &joined]);
         let logs = [a.log, b.log, c.log];
+        for held in operations.iter().filter_map(|operation| operation.held.as_ref()) {
+            held.assert_cache_ends_with_it(self, (&before, &logs[0]), plan);
+        }
         let mut collected = b.identity;
         let cut = collected.state().vector().clone();
         let barrier = Barrier { number, stable, cut };
