@@ -3,7 +3,7 @@
 //! **Invariants.** No piece is empty, or longer than [`PIECE_MAX`] between two changes. So an
 //! insertion moves few entries, however many tombstones an outage leaves in a group.
 
-use std::{mem, slice};
+use std::{fmt, mem, slice};
 
 use super::Blank;
 use crate::Value;
@@ -19,16 +19,23 @@ pub(super) struct Entry<V> {
     pub(super) value: V,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub(super) enum Entries<V> {
     Few(Vec<Entry<V>>),
     Many(Box<Pieces<V>>),
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub(super) struct Pieces<V> {
     pieces: Vec<Vec<Entry<V>>>,
     len: usize,
+}
+
+/// Omits the pieces, which depend on the order of the changes.
+impl<V: fmt::Debug> fmt::Debug for Entries<V> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_list().entries(self.iter()).finish()
+    }
 }
 
 impl<V> Default for Entries<V> {

@@ -3,8 +3,8 @@
 //! The forwarding writer draws a *ticket* for the call, and announces it to the other writers. Each
 //! of them reports its version vector to the sequencer, while the call is on its way there.
 //!
-//! **Invariants.** A writer draws a ticket after the client's call has arrived. So a report for that
-//! ticket, or for a later one of the same process, covers every write from before the call.
+//! **Invariants.** A writer draws a ticket after the client's call has arrived. So a report for
+//! that ticket, or for a later one of the same process, covers every write from before the call.
 
 use std::{
     collections::BTreeMap,

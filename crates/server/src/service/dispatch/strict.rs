@@ -16,7 +16,7 @@ use wire::v1;
 use super::{Dispatcher, Done, Error, REACH_WITHIN, Refused, Request, Until, reached, until};
 use crate::cluster::{Cluster, read_barrier};
 
-/// A call that another writer has announced to all writers. That writer can also make its last wait.
+/// A call that another writer has announced to all writers. It can also make the last wait.
 pub(crate) struct Announced {
     ticket: v1::Ticket,
     needs_wait: AtomicBool,

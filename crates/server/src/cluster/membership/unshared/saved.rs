@@ -105,7 +105,7 @@ async fn update(cluster: &Cluster, before: &mut VersionVector) -> Result<bool, S
 }
 
 /// Returns true if a running third writer has the transaction after `have`. That writer sends it
-/// here, and saves the unshared ones itself. On a narrow link, a second copy would starve the first.
+/// here, and saves the unshared ones itself. On a narrow link, a second copy starves the first.
 fn trails(writers: &[NodeStatus], have: Dot) -> bool {
     writers.iter().any(|it| {
         it.entry.node != have.actor
