@@ -138,6 +138,23 @@ def test_writes_that_only_a_replica_received_outlast_that_replica_and_a_restart(
     eventually(lambda: not any(path.read_bytes() for path in saved), START_SECONDS, "the cleanup")
 
 
+def test_a_writer_without_a_stream_to_the_replica_reads_the_writes_through_another(servers):
+    loss = Loss(servers)
+    asked, other = loss.survivors
+    eventually((other.data_dir / "unshared.pb").exists, START_SECONDS, "the copy")
+    asked.kill()
+    (asked.data_dir / "unshared.pb").unlink(missing_ok=True)
+    loss.replica.kill()
+    asked.start().ready()
+
+    def listing():
+        return servers.writ("node", "remove", loss.id, "--endpoint", asked.grpc).stdout
+
+    assert eventually(listing, START_SECONDS, "the list") == loss.listing
+    loss.writer.writ(*loss.listing.splitlines()[-1].split()[1:])
+    assert asked.iam().list_access_keys(UserName="ada")["AccessKeyMetadata"] == []
+
+
 def test_writes_of_two_lost_writers_that_depend_on_each_other_are_resubmitted_together(servers):
     writers, flags = seeded(servers, 5)
     survivors, lost = writers[:3], writers[3:]

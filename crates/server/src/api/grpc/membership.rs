@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use crdt::NodeId;
+use crdt::{Dot, NodeId};
 use node::Role;
 use rpc::v1::member_server::Member;
 use store::StoreHandle;
@@ -15,8 +15,9 @@ use crate::{
     cluster::archive,
     cluster::membership::{
         departure, location,
-        unshared::{LISTED_BYTES_MAX, LISTED_MAX},
+        unshared::{self, LISTED_BYTES_MAX, LISTED_MAX},
     },
+    config,
     engine::starts,
     service::{
         Call,
@@ -131,7 +132,11 @@ impl Member for MembershipCalls {
             });
             let (lsns, store) = (lsns.map_err(status)?, self.store.clone());
             let read = tokio::task::spawn_blocking(move || read(&store, &lsns)).await;
-            let transactions = read.map_err(|_| Status::unavailable("the node is stopping"))?;
+            let mut transactions = read.map_err(|_| Status::unavailable("the node is stopping"))?;
+            let cluster = &self.guard.cluster;
+            if transactions.is_empty() && cluster.local.role == config::Role::Writer {
+                transactions = unshared::relay(cluster, Dot::new(NodeId(origin), after)).await;
+            }
             Ok(v1::ReadTransactionsReply { transactions })
         })
         .await

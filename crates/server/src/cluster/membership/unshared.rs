@@ -12,12 +12,14 @@ use std::{
 };
 
 use crdt::{Dot, NodeId, VersionVector, advance, covers, dominates};
+use futures_util::{StreamExt as _, stream::FuturesUnordered};
 use identity::merge::conflict::{Review, ReviewedWrite};
 use node::{Input, Node, Role, RosterEntry};
 use rpc::{MESSAGE_BYTES_MAX, v1::member_client::MemberClient};
 use sha2::{Digest as _, Sha256};
 use thiserror::Error;
 use tokio::time::timeout;
+use tonic::transport::Channel;
 use wire::{
     transaction::{self, Transaction},
     v1,
@@ -168,19 +170,53 @@ pub(crate) fn revokes(Review { action, writes, .. }: &Review) -> bool {
         || writes.iter().any(restricts)
 }
 
-/// Reads the transactions that follow the dot `after` at its origin, from a connected replica or
-/// else from the saved copy. Returns at least one.
+/// Reads the transactions that follow the dot `after` at its origin. Returns at least one. If this
+/// writer cannot read them, it asks the others, because the replica may reach only those.
 async fn read_log(
     cluster: &Cluster,
     replica: NodeId,
     after: Dot,
 ) -> Result<VecDeque<Record>, UnsharedError> {
+    let error = match read_held(cluster, after).await {
+        Ok(Some(records)) => return Ok(records),
+        Ok(None) => UnsharedError::Unread(replica, OFFLINE.to_owned()),
+        Err(error) => error,
+    };
+    // The other writer's own call to the replica takes up to two timeouts.
+    let within = 3 * cluster.control.call_timeout();
+    let others = cluster.writers.active_channels(cluster).into_iter();
+    let asked = others.map(|(_, channel)| timeout(within, ask(channel, after)));
+    let mut answers: FuturesUnordered<_> = asked.collect();
+    while let Some(answer) = answers.next().await {
+        if let Ok(Ok(records)) = answer {
+            return Ok(records);
+        }
+    }
+    Err(error)
+}
+
+/// Reads the transactions that follow `after` from a connected replica, or else from the saved copy.
+async fn read_held(
+    cluster: &Cluster,
+    after: Dot,
+) -> Result<Option<VecDeque<Record>>, UnsharedError> {
     let saved = || decode(after, cluster.saved_writes.after(after)).filter(|it| !it.is_empty());
     match fetch(cluster, after).await {
-        Ok(Some((_, records))) => Ok(records),
-        Ok(None) => saved().ok_or_else(|| UnsharedError::Unread(replica, OFFLINE.to_owned())),
-        Err(error) => saved().ok_or(error),
+        Ok(Some((_, records))) => Ok(Some(records)),
+        Ok(None) => Ok(saved()),
+        Err(error) => saved().map(Some).ok_or(error),
     }
+}
+
+/// Returns the transactions after `after` that this writer can read for another one.
+pub(crate) async fn relay(cluster: &Cluster, after: Dot) -> Vec<Vec<u8>> {
+    let records = read_held(cluster, after).await.ok().flatten().unwrap_or_default();
+    let mut room = Some(LISTED_BYTES_MAX);
+    let within_limit = records.into_iter().map_while(|(_, bytes)| {
+        room = room?.checked_sub(bytes.len());
+        Some(bytes)
+    });
+    within_limit.collect()
 }
 
 /// Reads the transactions that follow `after` from the connected replica that has the most.
@@ -196,28 +232,28 @@ async fn fetch(
         best.filter(|it| it.durable.get(&after.actor) > after.counter).map(|it| it.entry)
     })?;
     let Some(entry @ RosterEntry { node: replica, .. }) = best else { return Ok(None) };
-    let unread = |why: &str| UnsharedError::Unread(replica, why.to_owned());
-    let call = async {
-        let channel = cluster.connect(&entry).await.map_err(|error| unread(&error))?;
-        let mut client = MemberClient::new(channel).max_decoding_message_size(MESSAGE_BYTES_MAX);
-        let request = v1::ReadTransactionsRequest { origin: after.actor.0, after: after.counter };
-        client
-            .read_transactions(request)
-            .await
-            .map_err(|status| unread(status.code().description()))
-    };
+    let call = async { ask(cluster.connect(&entry).await?, after).await };
     let reply = timeout(2 * cluster.control.call_timeout(), call).await;
-    let encoded = reply.map_err(|_| unread("no answer in time"))??.into_inner().transactions;
-    let records = decode(after, encoded).ok_or(unread("they are malformed"))?;
+    let records = reply.unwrap_or_else(|_| Err("no answer in time".to_owned()));
+    Ok(Some((replica, records.map_err(|why| UnsharedError::Unread(replica, why))?)))
+}
+
+/// Asks a node for the transactions that follow `after`. Returns at least one.
+async fn ask(channel: Channel, after: Dot) -> Result<VecDeque<Record>, String> {
+    let mut client = MemberClient::new(channel).max_decoding_message_size(MESSAGE_BYTES_MAX);
+    let request = v1::ReadTransactionsRequest { origin: after.actor.0, after: after.counter };
+    let reply = client.read_transactions(request).await.map_err(|it| it.code().description())?;
+    let records = decode(after, reply.into_inner().transactions).ok_or("they are malformed")?;
     if records.is_empty() {
-        return Err(unread("its log lacks them; `writ recover` can list them after the removal"));
+        return Err("its log lacks them; `writ recover` can list them after the removal".to_owned());
     }
-    Ok(Some((replica, records)))
+    Ok(records)
 }
 
 /// Decodes the first transactions, which must follow `after` without a gap.
 fn decode(after: Dot, encoded: Vec<Vec<u8>>) -> Option<VecDeque<Record>> {
-    let numbered = encoded.into_iter().take(LISTED_MAX).zip(after.counter + 1..);
+    let numbered =
+        encoded.into_iter().take(LISTED_MAX).zip(after.counter.checked_add(1)?..=u64::MAX);
     let records = numbered.map(|(bytes, seq)| {
         let one = transaction::decode(&bytes).ok()?;
         (one.dot == Dot::new(after.actor, seq)).then_some((one, bytes))
