@@ -1,13 +1,18 @@
 """examples/s3: the unmodified AWS CLI uses rclone's S3 server through nginx."""
 
 import base64
+import contextlib
 import hashlib
 import os
+import shutil
+from urllib.parse import urlsplit
 
 import pytest
 import requests
+from botocore.exceptions import ClientError
+from support import programs, seaweedfs
 from support.gateways import allow, bearer, deny, send, sign
-from support.s3_example import S3, error_code, open_example
+from support.s3_example import S3, Example, error_code, open_example
 
 
 @pytest.fixture(scope="module")
@@ -80,17 +85,41 @@ def test_deleting_a_bucket_needs_the_permission_to_delete_all_its_objects(exampl
     """Some stores delete the objects too, and without a key the node cannot look for any."""
     bucket, objects = f"{S3}scratch", f"{S3}scratch/*"
     own = allow(["s3:CreateBucket", "s3:DeleteBucket"], bucket)
-    owner = example.client(example.site.user("owner", own, allow("s3:DeleteObject", objects)))
+    owner = example.client(example.site.user("owner", own, allow("s3:DeleteObject*", objects)))
     owner.create_bucket(Bucket="scratch")
     for name, statements in {
         "no-objects": [own],
-        "short-names": [own, allow("s3:DeleteObject", f"{bucket}/?")],
+        "no-versions": [own, allow("s3:DeleteObject", objects)],
+        "short-names": [own, allow("s3:DeleteObject*", f"{bucket}/?")],
         "one-denied": [allow("s3:*"), deny("s3:DeleteObject", f"{bucket}/kept/*")],
     }.items():
         s3 = example.client(example.site.user(name, *statements))
         assert error_code(s3.delete_bucket, Bucket="scratch") == "AccessDenied", name
     owner.delete_bucket(Bucket="scratch")
     assert not (example.directory / "data/scratch").exists()
+
+
+def test_an_upload_creates_no_bucket_at_a_store_that_would_create_it(example, tmp_path):
+    uploader = example.site.user("uploader", allow(["s3:GetObject", "s3:PutObject"]))
+    with seaweedfs.serving(tmp_path / "store", has_key=False) as store:
+        proxy = Example(example.site, tmp_path / "proxy", next(example.site.ports))
+        port = urlsplit(store.meta.endpoint_url).port
+        example.site.copy_example("s3", proxy.directory, proxy.port, port)
+        shutil.copy(example.directory / "gateway-key.conf", proxy.directory)
+        with programs.running(programs.nginx(proxy.directory), proxy.directory, proxy.port):
+            s3 = proxy.client(uploader)
+            s3.put_object(Bucket=seaweedfs.BUCKET, Key="folder/")
+            copy = {"CopySource": f"{seaweedfs.BUCKET}/other"}
+            for upload, key, more in [
+                (s3.put_object, "folder/", {}),
+                (s3.put_object, "file", {}),
+                (s3.create_multipart_upload, "file", {}),
+                (s3.copy_object, "file", copy),
+            ]:
+                with contextlib.suppress(ClientError):
+                    upload(Bucket="absent", Key=key, **more)
+                assert error_code(store.head_bucket, Bucket="absent") == "404", (upload, key)
+            assert error_code(s3.put_object, Bucket="absent", Key="folder/") == "NoSuchBucket"
 
 
 def test_only_a_signed_md5_binds_the_body_as_the_readme_says(example, editor):

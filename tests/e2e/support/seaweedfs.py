@@ -16,12 +16,12 @@ BUCKET = "archive"
 
 
 @contextlib.contextmanager
-def serving(directory: Path) -> Iterator[clients.AwsClient]:
+def serving(directory: Path, *, has_key: bool = True) -> Iterator[clients.AwsClient]:
     """Yields a client once the bucket accepts objects."""
     directory.mkdir()
     key = {"accessKey": KEY, "secretKey": SECRET}
     identity = {"name": KEY, "credentials": [key], "actions": ["Admin"]}
-    (directory / "s3.json").write_text(json.dumps({"identities": [identity]}))
+    (directory / "s3.json").write_text(json.dumps({"identities": [identity] if has_key else []}))
     command = [
         programs.from_conda("seaweedfs=4", "weed"), "-logtostderr", "server", "-dir=.",
         "-ip=127.0.0.1", "-ip.bind=127.0.0.1", "-master.telemetry=false", "-master.peers=none",

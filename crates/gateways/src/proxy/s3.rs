@@ -86,7 +86,7 @@ pub struct S3Call {
     /// The prefixes of the condition keys that are unknown for this request.
     pub unknown_keys: &'static [&'static str],
     /// The start of the ARNs of the objects that the store may delete in this call. The client
-    /// needs `s3:DeleteObject` on all of them.
+    /// needs `s3:DeleteObject` and `s3:DeleteObjectVersion` on all of them.
     pub emptied: Option<String>,
     /// The next step.
     pub next: Next,

@@ -61,21 +61,23 @@ impl ProxyChecks {
         })
     }
 
-    /// Refuses unless the client of `passed` may delete every object whose ARN has this prefix.
+    /// Refuses unless the client of `passed` may delete every object and version under this ARN.
     async fn may_delete_all(
         &self,
         gateway: &Requester,
         passed: Check,
         prefix: &str,
     ) -> Result<(), Failure> {
-        let action = "s3:DeleteObject".to_owned();
-        let check = Check { action: action.clone(), ..passed };
-        let plan = self.checks.plan(gateway, CHECK, check, Rows::under(prefix)).await?.value;
-        if matches!(plan.outcome, Planned::Filter(Filter::All)) {
-            return Ok(());
+        for action in ["s3:DeleteObject", "s3:DeleteObjectVersion"].map(str::to_owned) {
+            let check = Check { action: action.clone(), ..passed.clone() };
+            let plan = self.checks.plan(gateway, CHECK, check, Rows::under(prefix)).await?.value;
+            if !matches!(plan.outcome, Planned::Filter(Filter::All)) {
+                let principal = plan.principal.unwrap_or_else(|| ANONYMOUS.to_owned());
+                let resource = format!("{prefix}*");
+                return Err(ClientRefusal::Denied { principal, action, resource }.into());
+            }
         }
-        let principal = plan.principal.unwrap_or_else(|| ANONYMOUS.to_owned());
-        Err(ClientRefusal::Denied { principal, action, resource: format!("{prefix}*") }.into())
+        Ok(())
     }
 }
 
