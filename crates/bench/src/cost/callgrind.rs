@@ -4,10 +4,12 @@ use std::path::PathBuf;
 
 use crate::{cluster::Cluster, error::Error, process::run_tool};
 
-const COMMAND: [&str; 6] = [
+const COMMAND: [&str; 7] = [
     "valgrind",
     "--tool=callgrind",
     "--fair-sched=yes",
+    // The warm-up runs ten times faster without the counters.
+    "--instr-atstart=no",
     // Valgrind hides the CPU's SHA instructions, so the node falls back to far longer code.
     // Counting stops inside that code, which also keeps it out of the callers' inclusive costs.
     "--toggle-collect=sha2::sha256::compress256",
@@ -31,6 +33,10 @@ impl Callgrind {
         let (file, pipes) = (this.flag("--callgrind-out-file"), this.flag("--vgdb-prefix"));
         cluster.restart_under(node, &[&COMMAND[..], &[&file, &pipes]].concat(), THREADS).await?;
         Ok(this)
+    }
+
+    pub(super) async fn instrument(&self) -> Result<(), Error> {
+        self.send("instrumentation on").await
     }
 
     pub(super) async fn zero(&self) -> Result<(), Error> {

@@ -5,7 +5,7 @@ use std::{ops::Range, time::Duration};
 use clap::ValueEnum;
 use futures_util::future::try_join_all;
 
-use super::callgrind::Callgrind;
+use super::{Options, callgrind::Callgrind};
 use crate::{
     Setting,
     aws::Aws,
@@ -14,14 +14,14 @@ use crate::{
         client::{Client, Load, Protocol, Target},
         data, realistic,
     },
-    cluster::Cluster,
+    cluster::{Cluster, Shape},
     error::Error,
     ops,
 };
 
-const CONNECTIONS: u32 = 32;
+pub(super) const CONNECTIONS: u32 = 32;
 const USERS: u64 = 64;
-const WARM_UP_CALLS: u64 = 128;
+const WRITERS: usize = 3;
 /// The node records the first use of a key or a service in the background.
 const FIRST_USES_WITHIN: Duration = Duration::from_secs(2);
 const SINGLE: Load = Load { protocol: Protocol::Http, clients: CONNECTIONS, batch: 1 };
@@ -45,6 +45,15 @@ pub(super) enum Call {
     AssumeRole,
     /// A read replica receives and applies one `TagUser`.
     ReplicaApply,
+    /// Another writer receives and applies one `TagUser`.
+    WriterApply,
+}
+
+pub(super) struct Counted {
+    /// In Callgrind's format.
+    pub(super) dump: String,
+    /// For one request, without Callgrind.
+    pub(super) cpu_seconds: f64,
 }
 
 /// One connection, and the request that it repeats.
@@ -65,37 +74,61 @@ impl Call {
         if self == Self::CheckBatch { BATCH.batch } else { 1 }
     }
 
-    /// Returns Callgrind's dump of the cluster's last node, for so many requests.
+    /// Returns the cluster of the row, and the measured node's place in it.
+    pub(super) fn shape(self) -> (Shape, usize) {
+        let replicas = usize::from(self == Self::ReplicaApply);
+        let last = WRITERS + replicas - 1;
+        let shape = Shape { writers: WRITERS, replicas, ..Shape::ONE };
+        (shape, if self.is_apply() { last } else { 0 })
+    }
+
+    fn is_apply(self) -> bool {
+        matches!(self, Self::ReplicaApply | Self::WriterApply)
+    }
+
+    /// Measures the warm cluster as it is, and then with one node under Callgrind.
     pub(super) async fn count(
         self,
         cluster: &mut Cluster,
         setting: &Setting,
-        requests: u64,
-    ) -> Result<String, Error> {
+        options: &Options,
+    ) -> Result<Counted, Error> {
         let api_key = data::create_policies(cluster).await?;
         data::create_users(cluster, 0..USERS).await?;
         let callers =
             Callers::create(cluster, CONNECTIONS as usize, setting.policies.as_deref()).await?;
-        let last = cluster.nodes.len() - 1;
-        let callgrind = Callgrind::attach(cluster, last).await?;
-        let (cluster, node) = (&*cluster, &cluster.nodes[last]);
-        let target = Target::of(cluster, node, &api_key);
-        let send = async |senders: &mut [Sender], numbers: Range<u64>| {
-            let end = numbers.end;
-            send_all(senders, &cluster.account_id, numbers).await?;
-            if node.is_replica() { applied(cluster, &target, USERS + end).await } else { Ok(()) }
+        let (mut sent, (_, measured)) = (0, self.shape());
+        let mut send = async |cluster: &Cluster, senders: &mut [Sender], requests: u64| {
+            sent += requests;
+            send_all(senders, &cluster.account_id, sent - requests..sent).await?;
+            collected(cluster, measured).await
         };
+        let connect = async |cluster: &Cluster| {
+            self.connect(cluster, &callers, &Target::of(cluster, cluster.first(), &api_key)).await
+        };
+        let cpu = |cluster: &Cluster| {
+            let nodes = cluster.nodes.iter().enumerate();
+            let counted = nodes.filter(|(at, _)| !self.is_apply() || *at == measured);
+            counted.map(|(_, node)| node.cpu_seconds()).sum::<Result<f64, Error>>()
+        };
+        let warm_up = options.warm_up.div_ceil(u64::from(self.batch()));
 
-        send(&mut self.connect(cluster, &callers, &target).await?, 0..WARM_UP_CALLS).await?;
+        send(cluster, &mut connect(cluster).await?, warm_up).await?;
+        let before = cpu(cluster)?;
+        send(cluster, &mut connect(cluster).await?, options.warm_up).await?;
+        let cpu_seconds = (cpu(cluster)? - before) / options.warm_up as f64;
+
+        let callgrind = Callgrind::attach(cluster, measured).await?;
+        send(cluster, &mut connect(cluster).await?, warm_up).await?;
         tokio::time::sleep(FIRST_USES_WITHIN).await;
-        ops::until(&node.ops(), "writ_transactions_unstable", |count| count < 1.0).await?;
-        // The node may have closed the first connections as idle.
-        let mut senders = self.connect(cluster, &callers, &target).await?;
-        let first = WARM_UP_CALLS + u64::from(CONNECTIONS);
-        send(&mut senders, WARM_UP_CALLS..first).await?;
+        callgrind.instrument().await?;
+        // Callgrind is slow while it translates the code, and the node may close idle connections.
+        send(cluster, &mut connect(cluster).await?, u64::from(CONNECTIONS)).await?;
+        let mut senders = connect(cluster).await?;
+        send(cluster, &mut senders, u64::from(CONNECTIONS)).await?;
         callgrind.zero().await?;
-        send(&mut senders, first..first + requests).await?;
-        callgrind.dump().await
+        send(cluster, &mut senders, options.calls).await?;
+        Ok(Counted { dump: callgrind.dump().await?, cpu_seconds })
     }
 
     async fn connect(
@@ -121,7 +154,9 @@ impl Call {
                 checks(SINGLE, signed.collect::<Result<_, _>>()?).await
             }
             Self::GetUser => calls(Caller::User, Sender::GetUser).await,
-            Self::TagUser | Self::ReplicaApply => calls(Caller::User, Sender::TagUser).await,
+            Self::TagUser | Self::ReplicaApply | Self::WriterApply => {
+                calls(Caller::User, Sender::TagUser).await
+            }
             Self::TagUserNine => calls(Caller::Policies, Sender::TagUser).await,
             Self::AssumeRole => calls(Caller::User, Sender::AssumeRole).await,
         }
@@ -156,10 +191,13 @@ impl Sender {
     }
 }
 
-/// Proves that the replica has applied every write: it allows a user that was created after them.
-async fn applied(cluster: &Cluster, replica: &Target, user: u64) -> Result<(), Error> {
-    data::create_users(cluster, user..user + 1).await?;
-    let mut checks = data::checks(&cluster.account_id, 1);
-    checks[0].principal = data::user_arn(&cluster.account_id, user);
-    Load { clients: 1, ..SINGLE }.prepare(replica, &checks).send_all().await
+/// Waits until every node has applied and collected every write, because a write causes that work.
+async fn collected(cluster: &Cluster, measured: usize) -> Result<(), Error> {
+    cluster.agree().await?;
+    // The measured node comes last, because each request for its metrics counts.
+    let (before, after) = cluster.nodes.split_at(measured + 1);
+    for node in after.iter().chain(before) {
+        ops::until(&node.ops(), "writ_transactions_unstable", |count| count < 1.0).await?;
+    }
+    Ok(())
 }

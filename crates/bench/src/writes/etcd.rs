@@ -104,6 +104,19 @@ impl Etcd {
         .await
     }
 
+    /// Sends so many puts from `count` clients, as [`Self::put`] does.
+    pub(crate) async fn put_all(&self, count: usize, puts: u64) -> Result<(), Error> {
+        let shared = &Client(Method::plain(self.leader().await?, PUT).await?);
+        let each = (0..count).map(|writer| async move {
+            let mut client = shared.clone();
+            for number in (0..puts).skip(writer).step_by(count) {
+                client.put(writer, number / count as u64).await?;
+            }
+            Ok(())
+        });
+        try_join_all(each).await.map(drop)
+    }
+
     pub(crate) async fn client_of(&self, node: usize) -> Result<Client, Error> {
         Ok(Client(Method::plain(&self.nodes[node].address, PUT).await?))
     }
