@@ -21,6 +21,7 @@ mod compat;
 pub mod console;
 pub mod credentials;
 pub mod directory;
+mod encoding;
 mod error;
 pub mod feed;
 pub mod iam;

@@ -23,6 +23,16 @@ impl AccountId {
     pub fn number(self) -> u64 {
         self.0
     }
+
+    /// Returns the twelve digits. Formatting with padding takes three times as long.
+    pub(crate) fn digits(self) -> [u8; 12] {
+        let (mut digits, mut rest) = ([0; 12], self.0);
+        for pair in digits.as_chunks_mut().0.iter_mut().rev() {
+            let number = (rest % 100) as u8;
+            (*pair, rest) = ([b'0' + number / 10, b'0' + number % 10], rest / 100);
+        }
+        digits
+    }
 }
 
 impl FromStr for AccountId {
@@ -37,7 +47,7 @@ impl FromStr for AccountId {
 
 impl fmt::Display for AccountId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{:012}", self.0)
+        f.write_str(str::from_utf8(&self.digits()).map_err(|_| fmt::Error)?)
     }
 }
 

@@ -34,7 +34,7 @@ impl Arn {
         const START: &str = "arn:aws:iam::";
         let mut text = String::with_capacity(USUAL_BYTES);
         text.push_str(START);
-        write!(text, "{account}").expect("a string takes any text");
+        text.push_str(str::from_utf8(&account.digits()).expect("digits are text"));
         let last = text.len();
         text.push(':');
         text.extend(parts.iter().copied());
@@ -87,6 +87,12 @@ impl Arn {
     /// The whole text.
     pub fn as_str(&self) -> &str {
         &self.text
+    }
+}
+
+impl From<Arn> for String {
+    fn from(arn: Arn) -> Self {
+        arn.text
     }
 }
 

@@ -156,7 +156,10 @@ impl<'a> KeyRef<'a> {
         let account =
             AccountId::from_number(u64::from_be_bytes(*account)).ok_or(KeyError::Account)?;
         let id = UniqueId::from_bytes(*id).ok_or(KeyError::UniqueId)?;
-        let qualifier = std::str::from_utf8(qualifier).map_err(|_| KeyError::Qualifier)?;
+        let qualifier = match qualifier {
+            [] => "",
+            bytes => str::from_utf8(bytes).map_err(|_| KeyError::Qualifier)?,
+        };
         Ok(Self { account, id, tag: u16::from_be_bytes(*tag), qualifier })
     }
 }

@@ -23,7 +23,13 @@ impl<T: Zeroize> Secret<T> {
 
 impl<T: Zeroize + AsRef<[u8]>> PartialEq for Secret<T> {
     fn eq(&self, other: &Self) -> bool {
-        self.0.as_ref().ct_eq(other.0.as_ref()).into()
+        // `subtle` takes ten instructions for each item, so it gets words.
+        let [(own, own_rest), (others, others_rest)] =
+            [self, other].map(|it| it.0.as_ref().as_chunks::<8>());
+        let word = |bytes: &[u8; 8]| u64::from_ne_bytes(*bytes);
+        let words = own.iter().zip(others).map(|(one, other)| word(one).ct_eq(&word(other)));
+        let rests = own.len().ct_eq(&others.len()) & own_rest.ct_eq(others_rest);
+        words.fold(rests, |all, one| all & one).into()
     }
 }
 

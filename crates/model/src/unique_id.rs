@@ -136,11 +136,7 @@ impl UniqueId {
     /// The id of an account's root user. AWS shows the account id in its place.
     pub fn root(account: AccountId) -> Self {
         let mut text = *b"ROOTAAAAA000000000000";
-        let mut number = account.number();
-        for digit in text.iter_mut().rev().take(12) {
-            *digit = b'0' + u8::try_from(number % 10).unwrap_or_default();
-            number /= 10;
-        }
+        text["ROOTAAAAA".len()..].copy_from_slice(&account.digits());
         Self { text }
     }
 
@@ -180,7 +176,7 @@ impl UniqueId {
 
     /// The text.
     pub fn as_str(&self) -> &str {
-        let end = self.text.iter().rposition(|byte| *byte != 0).map_or(0, |last| last + 1);
+        let end = Self::LENGTH_MAX - self.words().1.trailing_zeros() as usize / 8;
         let bytes = self.text.get(..end).unwrap_or_default();
         std::str::from_utf8(bytes).expect("only ASCII is ever put in")
     }
@@ -198,16 +194,26 @@ impl UniqueId {
         (first, last)
     }
 
-    /// From that form; `None` if it is none.
+    /// Reads that form. Returns `None` for bytes that are no id.
+    #[inline]
     pub fn from_bytes(text: [u8; Self::LENGTH_MAX]) -> Option<Self> {
-        let is_letter = |byte: &u8| byte.is_ascii_uppercase() | byte.is_ascii_digit();
-        // Every slot that changes comes here: what all ids have is looked at without a branch.
-        let (least, more) = text.split_first_chunk::<{ Self::LENGTH_MIN }>()?;
-        let mut padding = more.iter().skip_while(|byte| is_letter(byte));
-        let is_id = least.iter().fold(true, |all, byte| all & is_letter(byte))
-            && padding.all(|byte| *byte == 0);
+        // Every slot that changes comes here, so it tests sixteen bytes at once.
+        let first = u128::from_be_bytes(*text.first_chunk()?);
+        let last = u128::from_be_bytes(*text.last_chunk()?);
+        let without_padding = u128::MAX.checked_shl(last.trailing_zeros() / 8 * 8)?;
+        let is_id = foreign_bytes(first) | foreign_bytes(last) & without_padding == 0;
         is_id.then_some(Self { text })
     }
+}
+
+/// Returns zero only if each byte is a capital or a digit. If all are ASCII, it sets the top bit of
+/// each other byte.
+#[inline]
+fn foreign_bytes(bytes: u128) -> u128 {
+    const EACH: u128 = u128::MAX / 0xff;
+    let at_least = |byte: u8| bytes.wrapping_add(EACH * u128::from(0x80 - byte));
+    let within = |low: u8, high: u8| at_least(low) & !at_least(high + 1);
+    (bytes | !(within(b'0', b'9') | within(b'A', b'Z'))) & (EACH * 0x80)
 }
 
 // Most of what a node does with ids is to find them in sorted maps.
@@ -258,6 +264,22 @@ impl fmt::Debug for UniqueId {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn each_byte_in_each_place_is_accepted_only_as_a_letter_or_as_final_padding() {
+        let is_letter = |byte: &u8| byte.is_ascii_uppercase() || byte.is_ascii_digit();
+        for (length, filler) in (0..=21).flat_map(|length| [(length, b'0'), (length, b'Z')]) {
+            for (place, byte) in (0..21).flat_map(|place| (0..=255).map(move |it| (place, it))) {
+                let mut text = [0; 21];
+                text[..length].fill(filler);
+                text[place] = byte;
+                let letters = text.iter().take_while(|it| is_letter(it)).count();
+                let is_id = letters >= 16 && text[letters..].iter().all(|it| *it == 0);
+                let read = UniqueId::from_bytes(text).map(|id| id.as_str().len());
+                assert_eq!(read, is_id.then_some(letters), "{text:?}");
+            }
+        }
+    }
 
     #[test]
     fn a_text_has_no_padding() {

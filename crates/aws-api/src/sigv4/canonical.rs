@@ -97,6 +97,9 @@ pub(super) fn canonical_head(
 
 /// Without empty, `.` and `..` segments, and escaped once more than on the wire.
 fn canonical_path(path: &str) -> String {
+    if path == "/" {
+        return path.to_owned();
+    }
     let mut segments = Vec::new();
     for segment in path.split('/') {
         match segment {
@@ -129,6 +132,10 @@ fn canonical_query(query: &str) -> Result<String, AuthError> {
 
 /// No white space around the value, single spaces inside.
 fn push_trimmed(canonical: &mut Vec<u8>, value: &[u8]) {
+    // A session token is long. The compiler finds the least of many bytes at once.
+    if value.iter().copied().fold(u8::MAX, u8::min) > b' ' {
+        return canonical.extend_from_slice(value);
+    }
     let words = value.split(u8::is_ascii_whitespace).filter(|word| !word.is_empty());
     for (at, word) in words.enumerate() {
         canonical.extend((at > 0).then_some(b' '));

@@ -103,7 +103,7 @@ impl ClientRequest {
             Err("`method` must be an HTTP method of at most 32 bytes")
         } else if url.len() > URL_BYTES_MAX {
             Err("`url` is over its limit of 32768 bytes")
-        } else if url.bytes().any(|byte| byte.is_ascii_control() || byte == b'#') {
+        } else if any(url.as_bytes(), |byte| byte.is_ascii_control() | (byte == b'#')) {
             Err("`url` must not contain a control character or a fragment")
         } else if headers.len() > HEADERS_MAX || header_bytes > HEADER_BYTES_MAX {
             Err("`headers` is over its limit of 256 headers or 65536 bytes")
@@ -241,7 +241,12 @@ fn is_token(text: &str) -> bool {
 }
 
 fn is_sha256(text: &[u8]) -> bool {
-    text.len() == EMPTY_SHA256.len() && text.iter().all(u8::is_ascii_hexdigit)
+    text.len() == EMPTY_SHA256.len() && !any(text, |byte| !byte.is_ascii_hexdigit())
+}
+
+/// Without an early exit, the compiler tests many bytes at once.
+fn any(bytes: &[u8], test: impl Fn(u8) -> bool) -> bool {
+    bytes.iter().fold(false, |any, byte| any | test(*byte))
 }
 
 #[cfg(test)]

@@ -137,8 +137,10 @@ pub(crate) fn record_session(
     writes: &mut Writes,
 ) -> Result<(), Error> {
     let (token, key_id) = (credentials.session_token.expose(), credentials.access_key_id.as_str());
-    // A session that has expired here may still be valid by another node's clock.
-    let claims = open_claims(ctx.keys, token, key_id, Timestamp::from_ms(0)).ok();
+    // Below feature level 4, no footprint keeps the claims. A session that has expired here may
+    // still be valid by another node's clock.
+    let opened = || open_claims(ctx.keys, token, key_id, Timestamp::from_ms(0)).ok();
+    let claims = footprint::take_minted(key_id).or_else(opened);
     let session = claims.as_ref().and_then(read_claims).ok_or(Error::InvalidClientTokenId)?;
     let Some(record) = session.authority().and_then(|own| own.record.as_ref()) else {
         return Ok(());

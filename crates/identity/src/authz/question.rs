@@ -247,7 +247,7 @@ impl<'a> Question<'a> {
 
     /// Returns the ARN under which the credential acts.
     pub fn principal_arn(&self, identity: &Identity) -> Option<String> {
-        let own = self.caller()?.arn(identity).to_string();
+        let own = String::from(self.caller()?.arn(identity));
         Some(match self.session_name.zip(own.rsplit_once('/')) {
             Some((name, (role, _))) => format!("{role}/{name}"),
             None => own,

@@ -12,7 +12,7 @@ use aes_gcm_siv::{
     Aes256GcmSiv, KeyInit, Nonce,
     aead::{Aead, Payload},
 };
-use base64::{Engine, engine::general_purpose::STANDARD};
+use base64::Engine as _;
 use model::{AccountId, Credential, Entropy, Secret, Timestamp, UniqueId, UniqueIdKind};
 use policy::{Document, DocumentKind};
 use thiserror::Error;
@@ -23,6 +23,7 @@ use crate::{
     authz::principal::{FEDERATED_PROVIDER, Federation},
     console,
     credentials::access_key::Status,
+    encoding::PADDED,
     iam::tag::Tag,
     state::{
         entity::Entity,
@@ -156,7 +157,7 @@ pub(crate) fn secret_aad(account: AccountId, key: UniqueId) -> String {
 }
 
 fn decode_token(token: &str) -> Option<v1::Sealed> {
-    v1::Sealed::decode(STANDARD.decode(token).ok()?.as_slice()).ok()
+    v1::Sealed::decode(PADDED.decode(token).ok()?.as_slice()).ok()
 }
 
 fn token_aad(key_id: &str) -> String {
@@ -275,22 +276,23 @@ pub enum SessionError {
 /// says where padding is.
 const SEALED_BYTES: usize = 36;
 
-/// The session token of claims, of so many bytes at least: their message, sealed, in base64, which
-/// has four bytes for each three.
+/// Returns the session token of `claims`, of so many bytes at least: their message, sealed, in
+/// base64, which has four bytes for each three. `claims` become those that the token holds.
 pub(crate) fn seal_claims(
     keys: &KeyRing,
     entropy: &Entropy,
-    mut claims: v1::SessionClaims,
+    claims: &mut v1::SessionClaims,
     token_bytes_min: usize,
 ) -> Option<String> {
-    if has_level_2_limits(&claims) {
+    if has_level_2_limits(claims) {
         claims.policy_arns.resize(claims.policy_ids.len() + 1, String::new());
     }
+    claims.padding.clear();
     let bytes_min = token_bytes_min.div_ceil(4) * 3;
     claims.padding = vec![0; bytes_min.saturating_sub(claims.encoded_len() + SEALED_BYTES)];
     let aad = token_aad(&claims.access_key_id);
     let sealed = keys.seal_token(&aad, &claims.encode_to_vec(), entropy, "session-token-nonce")?;
-    Some(STANDARD.encode(sealed.encode_to_vec()))
+    Some(PADDED.encode(sealed.encode_to_vec()))
 }
 
 /// Returns true if the claims have limits that a node of feature level 1 would ignore. Such claims

@@ -69,8 +69,8 @@ pub(super) fn report_namesakes<'a>(
     keys: impl Iterator<Item = &'a [u8]>,
     changes: &mut Vec<v1::AddressedChange>,
 ) {
-    let keys = keys.filter_map(|key| KeyRef::from_bytes(key).ok());
-    for KeyRef { account, id, .. } in keys.filter(|key| field::rules(key.tag).claims_name()) {
+    let keys = keys.filter(|key| field::of(key).claims_name());
+    for KeyRef { account, id, .. } in keys.filter_map(|key| KeyRef::from_bytes(key).ok()) {
         let entity = Entity { account, id };
         let Some(former) = subjects.get(&Subject::Entity(entity)) else { continue };
         let own: BTreeSet<_> = former.iter().cloned().chain(arns(identity, entity)).collect();

@@ -93,10 +93,11 @@ pub(super) fn add(
 /// Returns every ARN that an entity may have. It has none before its creation.
 pub(super) fn arns(identity: &Identity, entity: Entity) -> Vec<String> {
     let is_nameless = entity.id.kind() == Some(UniqueIdKind::DelegationRequest);
-    if !is_nameless && identity.slot(&NAME.key_array(entity)).is_empty() {
+    let names = identity.slot(&NAME.key_array(entity));
+    if !is_nameless && names.is_empty() {
         return Vec::new();
     }
-    identity.arns(entity).iter().map(|arn| arn.as_str().to_owned()).collect()
+    identity.arns_by_names(entity, names).into_iter().map(String::from).collect()
 }
 
 impl Subject {
@@ -140,7 +141,7 @@ impl Subject {
             Self::Entity(entity) => {
                 let new = arns(identity, *entity).into_iter().filter(|arn| !former.contains(arn));
                 for arn in former.iter().cloned().chain(new) {
-                    let entity = entity.id.to_string();
+                    let entity = entity.id.as_str().to_owned();
                     changes.push(v1::AddressedChange { entity, ..source.change(arn) });
                 }
                 if entity.id.kind() == Some(UniqueIdKind::DelegationRequest) {

@@ -527,7 +527,7 @@ impl Doubts {
         let Self { past, views, unsettled, resting, changing, had, settled, watches, .. } = self;
         settled.clone_from(stable);
         // While a member is away or behind, a great many are not stable: they are not looked at.
-        let written = lately::keys_upto(unsettled, stable);
+        let written = lately::keys_upto(unsettled, stable).filter(|key| !says_nothing(key));
         let keys = written.chain(views.keys()).chain(slots.iter().map(|key| &**key));
         let resolved = past.settle(stable, keys, |key| state.get(key));
         for upto in lately::ranges(stable) {

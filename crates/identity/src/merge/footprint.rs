@@ -5,7 +5,7 @@
 //! No command can read the state or get a decision without leaving its trace here.
 //!
 //! **Invariants.** A footprint depends only on the command that it was collected for, and no
-//! command can read it. Outside [`collect`], every function here does nothing.
+//! result of a command depends on it. Outside [`collect`], every function here does nothing.
 
 use std::{
     cell::{Cell, RefCell},
@@ -15,6 +15,7 @@ use std::{
 use crdt::Name;
 use model::UniqueId;
 use twox_hash::XxHash3_128;
+use wire::v1::SessionClaims;
 
 use super::record::Decision;
 use crate::state::entity::Entity;
@@ -51,6 +52,8 @@ pub(crate) struct Footprint {
     pub(super) excluded: BTreeSet<UniqueId>,
     /// True if only a recheck can show that its record allows it.
     pub(super) needs_recheck: bool,
+    /// The claims of the last session token that it made. Its record needs them.
+    pub(crate) minted: Option<Box<SessionClaims>>,
     /// True if it issued a credential.
     pub(super) issues: bool,
     /// True if a trust policy allowed it, or the policies of a link's creator.
@@ -113,6 +116,12 @@ pub(crate) fn is_collecting() -> bool {
 /// Adds to the footprint. `change` must not read the state.
 pub(crate) fn note(change: impl FnOnce(&mut Footprint)) {
     CURRENT.with_borrow_mut(|current| current.as_mut().map(change));
+}
+
+/// Takes the claims of the session with this key, if the running command has just made it.
+pub(crate) fn take_minted(key_id: &str) -> Option<SessionClaims> {
+    let minted = CURRENT.with_borrow_mut(|current| current.as_mut()?.minted.take());
+    minted.filter(|claims| claims.access_key_id == key_id).map(|claims| *claims)
 }
 
 /// Makes a concurrent change of any of these markers doubt the command.

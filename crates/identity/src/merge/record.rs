@@ -9,7 +9,7 @@ mod keys;
 mod note;
 mod seal;
 
-use base64::{Engine as _, engine::general_purpose::STANDARD_NO_PAD};
+use base64::Engine as _;
 use model::{AccountId, Key, Timestamp, UniqueId, UniqueIdKind};
 use wire::{
     Message as _,
@@ -27,9 +27,12 @@ use super::{
     marker,
     reliance::{fact_in, fact_key},
 };
-use crate::state::{
-    entity::Entity,
-    field::{BOUNDARY, NAME, PATH, TAG},
+use crate::{
+    encoding::UNPADDED,
+    state::{
+        entity::Entity,
+        field::{BOUNDARY, NAME, PATH, TAG},
+    },
 };
 
 /// The feature level from which transactions have records.
@@ -75,7 +78,7 @@ impl Record {
 
     /// Reads the record among a transaction's keys.
     pub(crate) fn among<'a>(mut keys: impl Iterator<Item = &'a [u8]>) -> Option<Self> {
-        let bytes = STANDARD_NO_PAD.decode(keys.find_map(encoded)?).ok()?;
+        let bytes = UNPADDED.decode(keys.find_map(encoded)?).ok()?;
         let message = v1::AuthorizationRecord::decode(bytes.as_slice()).ok()?;
         let ids = |texts: &[String]| texts.iter().map(|id| id.parse().ok()).collect::<Option<_>>();
         Some(Self {
@@ -101,7 +104,7 @@ impl Record {
             issues: self.issues,
             excluded: texts(&self.excluded),
         };
-        let record = STANDARD_NO_PAD.encode(message.encode_to_vec());
+        let record = UNPADDED.encode(message.encode_to_vec());
         fact_key(account, marker::shard(message.at_ms / SHARD_MS), Fact::Authorized(&record))
     }
 

@@ -15,20 +15,20 @@
 
 use std::{fmt, str::FromStr};
 
-use crdt::{VersionVector, covers};
+use crdt::{Sibling, VersionVector, covers};
 use model::{
     AccountId, Arn, Constraint, GroupName, InstanceName, InstanceProfileName, OidcProviderName,
     Path, RoleName, SamlProviderName, ServerCertificateName, Timestamp, UniqueId, UniqueIdKind,
     UserName, fold,
 };
-use wire::v1;
+use wire::{transaction::Meta, v1};
 
 use crate::{
     EntityType, Error, Identity, Listing, NameKey, Page, Quota,
     state::{
         Writes,
         field::{HEAD, NAME, PATH},
-        read::read,
+        read::{read, short_text},
     },
 };
 
@@ -425,12 +425,19 @@ impl Identity {
 
     /// Every ARN that an entity may have: one, unless its name or path is contested.
     pub(crate) fn arns(&self, entity: Entity) -> Vec<Arn> {
-        let Entity { account, id } = entity;
-        let (names, paths) = (self.texts(&NAME, entity), self.texts(&PATH, entity));
+        self.arns_by_names(entity, self.slot(&NAME.key_array(entity)))
+    }
+
+    /// [`Self::arns`] for a caller that has read the slot of the name.
+    pub(crate) fn arns_by_names(&self, entity: Entity, names: &[Sibling<Meta>]) -> Vec<Arn> {
+        let (Entity { account, id }, paths) = (entity, self.slot(&PATH.key_array(entity)));
         let kind = id.kind().unwrap_or(UniqueIdKind::User);
-        let mut arns = Vec::with_capacity(1);
-        for name in names {
-            paths.clone().for_each(|path| arns.push(arn(account, kind, &path, &name)));
+        if let (Some(name), Some(path)) = (short_text(names), short_text(paths)) {
+            return vec![arn(account, kind, path, name)];
+        }
+        let ([names, paths], mut arns) = ([names, paths].map(read::<v1::Text, _>), Vec::new());
+        for name in names.may() {
+            arns.extend(paths.may().map(|path| arn(account, kind, &path.text, &name.text)));
         }
         if arns.is_empty() {
             arns.push(self.face(entity).arn);

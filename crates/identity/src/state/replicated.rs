@@ -506,13 +506,13 @@ fn fate(key: &[u8], doubted: bool) -> Fate {
     if doubted {
         return Fate::Keep;
     }
-    let Ok(Key { account, id, field }) = Key::from_bytes(key) else { return Fate::Forget };
-    let is_key = id.kind() == Some(UniqueIdKind::AccessKey) && field.tag == ACCESS_KEY.tag();
-    if field.tag == HEAD.tag() || is_key {
+    let Ok(KeyRef { account, id, tag, .. }) = KeyRef::from_bytes(key) else { return Fate::Forget };
+    let is_key = id.kind() == Some(UniqueIdKind::AccessKey) && tag == ACCESS_KEY.tag();
+    if tag == HEAD.tag() || is_key {
         // Every call that gives something to an entity re-asserts its head: with the head gone
         // beyond doubt, no such call can come. Nor do nodes note uses of what they know is gone.
         return Fate::ForgetAll { prefix: Key::entity_prefix(account, id).into() };
     }
     // AWS: a version's id is never given to another (CreatePolicyVersion).
-    if field.tag == POLICY_VERSION.tag() { Fate::Keep } else { Fate::Forget }
+    if tag == POLICY_VERSION.tag() { Fate::Keep } else { Fate::Forget }
 }

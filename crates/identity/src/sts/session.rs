@@ -271,13 +271,16 @@ pub(crate) fn mint_until(
         expires_ms: expires.ms(),
         ..claims
     };
-    let seal = |claims| seal_claims(keys, entropy, claims, token_bytes_min).ok_or(Error::NoDataKey);
-    let mut token = seal(claims.clone())?;
+    let seal = |claims: &mut _| {
+        seal_claims(keys, entropy, claims, token_bytes_min).ok_or(Error::NoDataKey)
+    };
+    let mut token = seal(&mut claims)?;
     if token.len() > Quota::SessionTokenSize.max() {
         drop_grant(&mut claims);
-        token = seal(claims)?;
+        token = seal(&mut claims)?;
     }
     Quota::SessionTokenSize.allow(token.len())?;
+    crate::merge::footprint::note(|footprint| footprint.minted = Some(Box::new(claims)));
     Ok(Credentials {
         access_key_id: id,
         secret_access_key: secret,

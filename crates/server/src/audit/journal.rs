@@ -81,9 +81,22 @@ impl Entry {
         let (sum, body) = out[sum_at..].split_at_mut(4);
         sum.copy_from_slice(&checksum(body).to_le_bytes());
     }
+}
 
-    /// The first entry of `bytes`, and what follows it; `None` where nothing whole stands.
-    fn decode(bytes: &[u8]) -> Option<(Self, &[u8])> {
+/// An entry that borrows its record from the bytes of a segment.
+#[derive(Clone, Copy)]
+pub(super) struct Stored<'a> {
+    pub(super) is_ended: bool,
+    call: u64,
+    /// The lsn of a begun call, or the time of an ended one.
+    pub(super) moment: u64,
+    pub(super) account: u64,
+    pub(super) json: &'a str,
+}
+
+impl<'a> Stored<'a> {
+    /// Takes the first entry off `bytes`. Returns `None` if it is not whole.
+    fn take(bytes: &mut &'a [u8]) -> Option<Self> {
         let (head, rest) = bytes.split_at_checked(HEAD_BYTES)?;
         let (length, sum) = head.split_at_checked(4)?;
         let length = u32::from_le_bytes(length.try_into().ok()?) as usize;
@@ -92,17 +105,20 @@ impl Entry {
             return None;
         }
         let (fixed, json) = body.split_at_checked(FIXED_BYTES)?;
-        let (kind, numbers) = fixed.split_first()?;
+        let (kind @ (1 | 2), numbers) = fixed.split_first()? else { return None };
         let (numbers, _) = numbers.as_chunks::<8>();
-        let [first, second, account] = *<&[[u8; 8]; 3]>::try_from(numbers).ok()?;
-        let [call, second, account] = [first, second, account].map(u64::from_le_bytes);
-        let json = String::from_utf8(json.to_vec()).ok()?;
-        let entry = match kind {
-            1 => Self::Begun { call, lsn: second, account, json },
-            2 => Self::Ended { call, at_ms: second, account, json },
-            _ => return None,
-        };
-        Some((entry, rest))
+        let [call, moment, account] = <[_; 3]>::try_from(numbers).ok()?.map(u64::from_le_bytes);
+        let json = str::from_utf8(json).ok()?;
+        *bytes = rest;
+        Some(Self { is_ended: *kind == 2, call, moment, account, json })
+    }
+
+    fn to_entry(self) -> Entry {
+        let (Self { is_ended, call, moment, account, .. }, json) = (self, self.json.to_owned());
+        match is_ended {
+            true => Entry::Ended { call, at_ms: moment, account, json },
+            false => Entry::Begun { call, lsn: moment, account, json },
+        }
     }
 }
 
@@ -127,13 +143,14 @@ pub struct Segment {
 /// When the operating system says no.
 pub fn read(directory: &Path, number: u64) -> io::Result<Segment> {
     let bytes = fs::read(path(directory, number))?;
-    let (mut entries, mut rest) = (Vec::new(), bytes.as_slice());
-    while let Some((entry, after)) = Entry::decode(rest) {
-        entries.push(entry);
-        rest = after;
-    }
-    let rest = rest.iter().rposition(|byte| *byte != 0).map_or(0, |last| last + 1);
-    Ok(Segment { entries, rest })
+    let (entries, rest) = parse(&bytes);
+    Ok(Segment { entries: entries.into_iter().map(Stored::to_entry).collect(), rest })
+}
+
+/// Returns the two parts of a [`Segment`], without a copy of the records.
+pub(super) fn parse(mut bytes: &[u8]) -> (Vec<Stored<'_>>, usize) {
+    let entries = std::iter::from_fn(|| Stored::take(&mut bytes)).collect();
+    (entries, bytes.iter().rposition(|byte| *byte != 0).map_or(0, |last| last + 1))
 }
 
 /// The segments that there are, oldest first.

@@ -31,7 +31,7 @@ use sha2::{Digest as _, Sha256};
 
 use super::{
     files::{CHANGES, OTHERS},
-    journal::{self, Entry, Segment},
+    journal::{self, Segment, Stored},
     outbox::Outbox,
     retention::{self, on_disk},
     signing_key::SigningKey,
@@ -208,38 +208,43 @@ impl Trail {
     /// When the operating system says no; it can be tried again.
     pub fn take(&mut self, journal: &Path, number: u64) -> Result<usize, DataDirError> {
         let path = journal::path(journal, number);
-        let segment = journal::read(journal, number).map_err(data_dir::io_error("read", &path))?;
+        let bytes = fs::read(&path).map_err(data_dir::io_error("read", &path))?;
+        let (entries, rest) = journal::parse(&bytes);
         let is_new = number > self.chains.segment;
-        let count = if is_new { self.write_records(number, &segment)? } else { 0 };
-        if segment.rest > 0 {
-            tracing::warn!(number, bytes = segment.rest, "the end of a segment cannot be read");
+        let count = if is_new { self.write_records(number, &entries)? } else { 0 };
+        if rest > 0 {
+            tracing::warn!(number, bytes = rest, "the end of a segment cannot be read");
         }
+        let segment = Segment { entries: Vec::new(), rest };
         journal::remove(journal, number, &segment).map_err(data_dir::io_error("remove", &path))?;
         Ok(count)
     }
 
-    fn write_records(&mut self, number: u64, segment: &Segment) -> Result<usize, DataDirError> {
-        let mut files: BTreeMap<(String, char), Vec<(u64, &str)>> = BTreeMap::new();
-        for entry in &segment.entries {
-            if let Entry::Ended { call: _, at_ms, account, json } = entry {
-                let kind = if is_change(json) { CHANGES } else { OTHERS };
-                let records = files.entry((format!("{account:012}"), kind)).or_default();
-                records.push((*at_ms, json));
-            }
+    fn write_records(
+        &mut self,
+        number: u64,
+        entries: &[Stored<'_>],
+    ) -> Result<usize, DataDirError> {
+        let mut files: BTreeMap<(u64, char), Vec<(u64, &str)>> = BTreeMap::new();
+        for Stored { moment, account, json, .. } in entries.iter().filter(|it| it.is_ended) {
+            let kind = if is_change(json) { CHANGES } else { OTHERS };
+            files.entry((*account, kind)).or_default().push((*moment, json));
         }
         let mut chains = self.chains.clone();
         let mut count = 0;
         for ((account, kind), records) in files {
             let times = || records.iter().map(|(at, _)| *at);
             let (oldest, newest) = (times().min().unwrap_or(0), times().max().unwrap_or(0));
-            let texts: Vec<&str> = records.iter().map(|(_, json)| *json).collect();
-            count += texts.len();
-            let body = format!("{{\"Records\":[{}]}}", texts.join(","));
+            count += records.len();
+            // Copies of a large file would each cost their page faults.
+            let texts = records.iter().flat_map(|(_, json)| [",", json]).skip(1);
+            let body = ["{\"Records\":["].into_iter().chain(texts).chain(["]}"]);
+            let account = format!("{account:012}");
             let key = self.names.log_key(&account, Timestamp::from_ms(newest), number, kind);
-            let bytes = self.write(&key, body.as_bytes(), "")?;
+            let bytes = self.write(&key, body.clone(), "")?;
             self.bytes = self.bytes.map(|all| all + on_disk(bytes));
-            let file =
-                LogFile { key, hash: hash(body.as_bytes()), oldest_ms: oldest, newest_ms: newest };
+            let hash = HEXLOWER.encode(&body.fold(Sha256::new(), Sha256::chain_update).finalize());
+            let file = LogFile { key, hash, oldest_ms: oldest, newest_ms: newest };
             let chain = chains.accounts.entry(account).or_default();
             if chain.begun_ms == 0 {
                 chain.begun_ms = oldest;
@@ -369,21 +374,26 @@ impl Trail {
     fn write_digests(&self) -> Result<(), DataDirError> {
         let newest = self.chains.accounts.values().filter_map(|chain| chain.last.as_ref());
         for digest in newest.filter(|digest| !self.directory.join(&digest.key).exists()) {
-            self.write(&digest.key, digest.body.as_bytes(), &digest.signature)?;
+            self.write(&digest.key, [digest.body.as_str()], &digest.signature)?;
         }
         Ok(())
     }
 
     /// Compresses; the comment of the archive keeps a signature with what it signs. Gives the
     /// file's length.
-    fn write(&self, key: &str, body: &[u8], comment: &str) -> Result<u64, DataDirError> {
+    fn write<'a>(
+        &self,
+        key: &str,
+        body: impl IntoIterator<Item = &'a str>,
+        comment: &str,
+    ) -> Result<u64, DataDirError> {
         let path = self.directory.join(key);
         let compressed = || {
             // Records are seven parts in a hundred longer than they could be, for half the time.
-            let mut archive =
-                GzBuilder::new().comment(comment).write(Vec::new(), Compression::fast());
-            archive.write_all(body)?;
-            archive.finish()
+            let archive = GzBuilder::new().comment(comment).write(Vec::new(), Compression::fast());
+            let mut buffered = io::BufWriter::with_capacity(64 << 10, archive);
+            body.into_iter().try_for_each(|part| buffered.write_all(part.as_bytes()))?;
+            buffered.into_inner().map_err(io::IntoInnerError::into_error)?.finish()
         };
         let bytes = compressed().map_err(data_dir::io_error("compress", &path))?;
         let (Some(parent), Some(name)) = (path.parent(), path.file_name()) else { return Ok(0) };

@@ -5,6 +5,8 @@
 //!
 //! **Must not know:** which action has which member.
 
+use std::{collections::BTreeMap, sync::LazyLock};
+
 use serde_json::Value;
 
 use super::object::Json;
@@ -25,11 +27,16 @@ pub(super) fn has_elements(action: &str) -> bool {
 
 /// The member, if it is one that is recorded.
 pub(super) fn recorded(name: &str) -> Option<&'static str> {
-    [TEXTS, NUMBERS, FLAGS].into_iter().find_map(|names| {
-        // Most comparisons end at the first byte, which is cheaper than a call of `memcmp`.
-        let at = names.binary_search_by(|known| known.bytes().cmp(name.bytes())).ok()?;
-        names.get(at).copied()
-    })
+    static BY_LENGTH: LazyLock<BTreeMap<usize, Vec<&str>>> = LazyLock::new(|| {
+        let mut all = BTreeMap::<_, Vec<_>>::new();
+        for name in [TEXTS, NUMBERS, FLAGS].concat() {
+            all.entry(name.len()).or_default().push(name);
+        }
+        all
+    });
+    // Most comparisons end at the first byte, which is cheaper than a call of `memcmp`.
+    let is_equal = |known: &&str| known.bytes().next() == name.bytes().next() && *known == name;
+    BY_LENGTH.get(&name.len())?.iter().copied().find(is_equal)
 }
 
 /// A member's name in a record: `UserName` is `userName`.

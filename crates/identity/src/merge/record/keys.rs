@@ -102,7 +102,13 @@ impl RecordedKeys {
 
     /// Returns each common key that has a readable line, with its value.
     fn lines(&self) -> impl Iterator<Item = (&str, Option<&str>)> {
-        COMMON_KEYS.iter().zip(self.common.split('\n')).filter_map(|(name, line)| match line {
+        // `str::split` takes several times as long for such short lines.
+        let mut start = 0;
+        let lines = self.common.as_bytes().split(|byte| *byte == b'\n').map(move |line| {
+            start += line.len() + 1;
+            self.common.get(start - line.len() - 1..start - 1).unwrap_or_default()
+        });
+        COMMON_KEYS.iter().zip(lines).filter_map(|(name, line)| match line {
             "-" => Some((*name, None)),
             _ => Some((*name, Some(line.strip_prefix('=')?))),
         })

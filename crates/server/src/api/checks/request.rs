@@ -262,10 +262,13 @@ impl Item<'_> {
 impl Signed {
     fn into_message(self) -> v1::SignedHttpRequest {
         let Self { method, url, headers, body_sha256 } = self;
-        // SigV4 joins the values of a repeated header with commas.
-        let header = |v1::ContextEntry { key, values }| v1::signed_http_request::Header {
-            name: key,
-            value: values.iter().map(|value| value.trim()).collect::<Vec<_>>().join(","),
+        let header = |v1::ContextEntry { key, mut values }| {
+            let value = match values.as_mut_slice() {
+                [only] if only.trim().len() == only.len() => std::mem::take(only),
+                // SigV4 joins the values of a repeated header with commas.
+                all => all.iter().map(|value| value.trim()).collect::<Vec<_>>().join(","),
+            };
+            v1::signed_http_request::Header { name: key, value }
         };
         let headers = headers.unwrap_or_default().0.into_iter().map(header).collect();
         v1::SignedHttpRequest { method, url, headers, body_sha256: body_sha256.unwrap_or_default() }

@@ -165,7 +165,7 @@ fn values<E: Error>(raw: &RawValue) -> Result<Option<Vec<String>>, E> {
 /// Returns a string's content, a boolean, or a number with its digits and without an exponent.
 pub(super) fn scalar(raw: &RawValue) -> Option<String> {
     match raw.get().bytes().next()? {
-        b'"' if !raw.get().contains('\\') => Some(raw.get().trim_matches('"').to_owned()),
+        b'"' if !raw.get().contains('\\') => raw.get().get(1..raw.get().len() - 1).map(Into::into),
         b'"' => serde_json::from_str(raw.get()).ok(),
         b'[' | b'{' | b'n' => None,
         _ => Some(policy::facts::plain_number(raw.get()).into_owned()),

@@ -316,8 +316,13 @@ impl Files {
 }
 
 fn frame(chunk: &v1::ChangeChunk) -> Vec<u8> {
-    let chunk = chunk.encode_to_vec();
-    [&(chunk.len() as u64).to_be_bytes(), &checksum(&chunk), &*chunk].concat()
+    const HEAD_BYTES: usize = 16;
+    let mut frame = Vec::with_capacity(HEAD_BYTES + chunk.encoded_len());
+    frame.resize(HEAD_BYTES, 0);
+    chunk.encode(&mut frame).expect("a vector grows");
+    let (head, chunk) = frame.split_at_mut(HEAD_BYTES);
+    head.copy_from_slice([(chunk.len() as u64).to_be_bytes(), checksum(chunk)].as_flattened());
+    frame
 }
 
 fn checksum(bytes: &[u8]) -> [u8; 8] {
