@@ -16,6 +16,7 @@ use crate::{
     },
     cluster::{Cluster, Shape},
     error::Error,
+    grpc::Grpc,
     ops,
 };
 
@@ -86,6 +87,10 @@ impl Call {
         matches!(self, Self::ReplicaApply | Self::WriterApply)
     }
 
+    fn writes(self) -> bool {
+        !matches!(self, Self::Check | Self::CheckSession | Self::CheckBatch | Self::GetUser)
+    }
+
     /// Measures the warm cluster as it is, and then with one node under Callgrind.
     pub(super) async fn count(
         self,
@@ -101,7 +106,7 @@ impl Call {
         let mut send = async |cluster: &Cluster, senders: &mut [Sender], requests: u64| {
             sent += requests;
             send_all(senders, &cluster.account_id, sent - requests..sent).await?;
-            collected(cluster, measured).await
+            if self.writes() { collected(cluster, measured).await } else { Ok(()) }
         };
         let connect = async |cluster: &Cluster| {
             self.connect(cluster, &callers, &Target::of(cluster, cluster.first(), &api_key)).await
@@ -121,6 +126,7 @@ impl Call {
         let callgrind = Callgrind::attach(cluster, measured).await?;
         send(cluster, &mut connect(cluster).await?, warm_up).await?;
         tokio::time::sleep(FIRST_USES_WITHIN).await;
+        collected(cluster, measured).await?;
         callgrind.instrument().await?;
         // Callgrind is slow while it translates the code, and the node may close idle connections.
         send(cluster, &mut connect(cluster).await?, u64::from(CONNECTIONS)).await?;
@@ -193,8 +199,9 @@ impl Sender {
 
 /// Waits until every node has applied and collected every write, because a write causes that work.
 async fn collected(cluster: &Cluster, measured: usize) -> Result<(), Error> {
-    cluster.agree().await?;
-    // The measured node comes last, because each request for its metrics counts.
+    // Each request to the measured node counts. It is never the second one, and is asked last.
+    let mut second = Grpc::connect(cluster.nodes[1].grpc(), &cluster.ca_pem, &cluster.key).await?;
+    second.wait(String::new()).await?;
     let (before, after) = cluster.nodes.split_at(measured + 1);
     for node in after.iter().chain(before) {
         ops::until(&node.ops(), "writ_transactions_unstable", |count| count < 1.0).await?;
