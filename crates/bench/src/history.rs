@@ -7,6 +7,9 @@
 //!
 //! **Must not know:** what is measured.
 
+#[cfg(test)]
+mod memory;
+
 use std::{sync::Arc, time::Instant};
 
 use crdt::{Dot, Hlc, NodeId, VersionVector, Write, advance};
@@ -23,7 +26,7 @@ use identity::{
     },
 };
 use model::{
-    AccountId, Credential, Entropy, GroupName, Path, Timestamp, UniqueId, UserName,
+    AccountId, Credential, Entropy, GroupName, Path, Timestamp, UserName,
     limits::ATTACHED_POLICIES_MAX,
 };
 use wire::transaction::{self, Meta, Transaction};
@@ -323,7 +326,7 @@ impl Author {
         };
         let meta = Arc::new(Meta::new(
             Hlc::default().tick(now.ms()),
-            model::Author { principal: UniqueId::root(self.account), credential: credential() },
+            model::Author { principal: self.caller.unique_id(), credential: credential() },
             command.action(),
         ));
         let local = next(state.state().vector().clone(), NodeId(1), &meta, writes.clone());

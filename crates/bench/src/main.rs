@@ -51,7 +51,6 @@ mod writes;
 use std::{fmt::Display, io::Write as _, path::PathBuf, process::ExitCode, time::Duration};
 
 use clap::{Parser, ValueEnum};
-use mimalloc::MiMalloc;
 use serde::Serialize;
 use tokio::runtime::Builder;
 
@@ -62,9 +61,11 @@ use crate::{
     report::{Measured, Report},
 };
 
-/// The same as a node's, so that floors and memory can be compared with a node's.
+/// The same as a node's, so that floors and memory can be compared with a node's. The tests
+/// have a counting allocator.
+#[cfg(not(test))]
 #[global_allocator]
-static ALLOCATOR: MiMalloc = MiMalloc;
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 /// The benchmark to run.
 #[derive(Clone, Copy, Debug, ValueEnum)]
