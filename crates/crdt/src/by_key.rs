@@ -28,6 +28,11 @@ const SHARE_GROUPS_MIN: usize = 1 << 14;
 /// What can be so that nothing is kept of it: the default value is.
 pub(crate) trait Blank: Default {
     fn is_blank(&self) -> bool;
+
+    /// Returns true if [`ByKey::listed`] returns the value.
+    fn is_listed(&self) -> bool {
+        false
+    }
 }
 
 /// A key's first bytes; zeros fill up a shorter key. Then its length. It sorts as the bytes do,
@@ -260,6 +265,16 @@ impl<V: Blank> ByKey<V> {
             .map(|(group, entry)| (group.key(&entry.rest), &entry.value))
     }
 
+    /// The listed values of [`Self::range`]. Within a large group, it visits no others.
+    pub(crate) fn listed(&self, prefix: &[u8]) -> Vec<(Box<[u8]>, &V)> {
+        if prefix.len() < GROUP_BYTES {
+            return self.range(prefix).filter(|(_, value)| value.is_listed()).collect();
+        }
+        let (group, start) = Group::split(prefix);
+        let all = self.groups.get(&group).into_iter().flat_map(|entries| entries.listed(start));
+        all.inspect(steps::visit).map(|entry| (group.key(&entry.rest), &entry.value)).collect()
+    }
+
     /// How many keys begin with `prefix`.
     pub(crate) fn count(&self, prefix: &[u8]) -> usize {
         if prefix.len() < GROUP_BYTES {
@@ -291,7 +306,7 @@ impl<V> Default for Ascending<V> {
     }
 }
 
-impl<V> Ascending<V> {
+impl<V: Blank> Ascending<V> {
     /// Adds a value that is not blank; `false`, and nothing changes, if its key does not sort
     /// behind the last one.
     pub(crate) fn push(&mut self, key: &[u8], value: V) -> bool {
@@ -334,6 +349,10 @@ mod tests {
     impl Blank for Vec<u32> {
         fn is_blank(&self) -> bool {
             self.is_empty()
+        }
+
+        fn is_listed(&self) -> bool {
+            self.first().is_some_and(|first| first % 3 == 0)
         }
     }
 
@@ -431,6 +450,8 @@ mod tests {
             let begun = of_map(&|key| key.starts_with(&start));
             assert_eq!(by_key.count(&start), begun.len());
             assert_eq!(keys(&mut by_key.range(&start)), begun);
+            let listed = by_key.range(&start).filter(|(_, value)| value.is_listed());
+            assert_eq!(by_key.listed(&start), Vec::from_iter(listed));
         }
     }
 }

@@ -60,4 +60,8 @@ impl<M> Blank for Sides<M> {
     fn is_blank(&self) -> bool {
         matches!(self, Self::None)
     }
+
+    fn is_listed(&self) -> bool {
+        self.as_slice().iter().any(|sibling| sibling.value.is_some())
+    }
 }

@@ -486,6 +486,15 @@ impl<M> State<M> {
         self.slots.range(prefix).map(|(key, sides)| (key, sides.as_slice()))
     }
 
+    /// Like [`Self::range`], without the slots that have only tombstones.
+    #[doc(hidden)]
+    pub fn present(
+        &self,
+        prefix: &[u8],
+    ) -> impl Iterator<Item = (Box<[u8]>, &[Sibling<M>])> + use<'_, M> {
+        self.slots.listed(prefix).into_iter().map(|(key, sides)| (key, sides.as_slice()))
+    }
+
     /// How many slots have a key that begins with `prefix`: a search, and nothing for each of them.
     pub fn count(&self, prefix: &[u8]) -> usize {
         self.slots.count(prefix)

@@ -3,7 +3,7 @@
 use crate::{Timestamp, UniqueId};
 
 /// The author of a transaction: a principal, and the credential it used.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Author {
     /// The principal: a user, a role or the root user.
     pub principal: UniqueId,
@@ -12,7 +12,7 @@ pub struct Author {
 }
 
 /// What a principal proved itself with.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Credential {
     /// A long-term access key.
     AccessKey(UniqueId),

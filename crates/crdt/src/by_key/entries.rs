@@ -3,7 +3,7 @@
 //! **Invariants.** No piece is empty, or longer than [`PIECE_MAX`] between two changes. So an
 //! insertion moves few entries, however many tombstones an outage leaves in a group.
 
-use std::{fmt, mem, slice};
+use std::{collections::BTreeSet, fmt, mem, slice};
 
 use super::Blank;
 use crate::Value;
@@ -29,6 +29,8 @@ pub(super) enum Entries<V> {
 pub(super) struct Pieces<V> {
     pieces: Vec<Vec<Entry<V>>>,
     len: usize,
+    /// The entries whose value [is listed](Blank::is_listed).
+    listed: BTreeSet<Value>,
 }
 
 /// Omits the pieces, which depend on the order of the changes.
@@ -45,16 +47,17 @@ impl<V> Default for Entries<V> {
 }
 
 /// The entries must be sorted.
-impl<V> From<Vec<Entry<V>>> for Entries<V> {
+impl<V: Blank> From<Vec<Entry<V>>> for Entries<V> {
     fn from(all: Vec<Entry<V>>) -> Self {
         let len = all.len();
         if len <= PIECE_MAX {
             return Self::Few(all);
         }
-        let mut all = all.into_iter();
+        let listed = all.iter().filter(|it| it.value.is_listed()).map(|it| it.rest.clone());
+        let (listed, mut all) = (listed.collect(), all.into_iter());
         let piece = |_| all.by_ref().take(PIECE_MAX / 2).collect();
         let pieces = (0..len.div_ceil(PIECE_MAX / 2)).map(piece).collect();
-        Self::Many(Box::new(Pieces { pieces, len }))
+        Self::Many(Box::new(Pieces { pieces, len, listed }))
     }
 }
 
@@ -77,8 +80,13 @@ impl<V> Entries<V> {
 
     #[inline]
     pub(super) fn get(&self, rest: &[u8]) -> Option<&V> {
+        self.entry(rest).map(|entry| &entry.value)
+    }
+
+    #[inline]
+    fn entry(&self, rest: &[u8]) -> Option<&Entry<V>> {
         let piece = self.pieces_from(rest).first()?;
-        piece.get(find(piece, rest).ok()?).map(|entry| &entry.value)
+        piece.get(find(piece, rest).ok()?)
     }
 
     pub(super) fn iter(&self) -> impl Iterator<Item = &Entry<V>> {
@@ -108,6 +116,16 @@ impl<V> Entries<V> {
 }
 
 impl<V: Blank> Entries<V> {
+    /// Returns the listed entries whose rest begins with `start`.
+    pub(super) fn listed(&self, start: &[u8]) -> Vec<&Entry<V>> {
+        let Self::Many(many) = self else {
+            let all = self.beginning(start.into()).flatten();
+            return all.filter(|entry| entry.value.is_listed()).collect();
+        };
+        let rests = many.listed.range(Value::from(start)..).take_while(|it| it.starts_with(start));
+        rests.filter_map(|rest| self.entry(rest)).collect()
+    }
+
     /// Changes one value. A new entry reserves room for so many `more`. An entry that becomes blank
     /// may stay until [`Self::tidy`], and `first_blank` is no later than its position.
     #[inline]
@@ -161,7 +179,15 @@ impl<V> Pieces<V> {
         }
         let piece = self.pieces.get_mut(at).unwrap_or(&mut piece);
         self.len -= piece.len();
-        let result = update_in(piece, rest, (0, &mut first_blank), update);
+        let result = update_in(piece, rest, (0, &mut first_blank), |value| {
+            let (was_listed, result) = (value.is_listed(), update(value));
+            match (was_listed, value.is_listed()) {
+                (false, true) => _ = self.listed.insert(rest.into()),
+                (true, false) => _ = self.listed.remove(&rest.into()),
+                (false, false) | (true, true) => {}
+            }
+            result
+        });
         remove_blanks(piece, first_blank);
         self.len += piece.len();
         if piece.is_empty() {

@@ -85,7 +85,7 @@ pub(crate) fn indexed(
     key: &UserKey,
 ) -> impl Iterator<Item = Entity> {
     let index = identity.index();
-    let named = |name: String| index.named(&NameKey::new(account, UniqueIdKind::User, &name));
+    let named = |name: String| index.living(&NameKey::new(account, UniqueIdKind::User, &name));
     let mut ids: Vec<_> = match key {
         UserKey::Name(name) => candidates(Kind::User, name).into_iter().flat_map(named).collect(),
         UserKey::ExternalId(id) => index.with_external_id(account, id).collect(),

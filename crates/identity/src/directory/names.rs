@@ -28,7 +28,7 @@ pub fn iam_name(
 ) -> String {
     let holders = |candidate: &str| -> Vec<Entity> {
         let key = NameKey::new(account, kind.id_kind(), candidate);
-        let others = identity.index().named(&key).filter(|id| Some(*id) != renamed);
+        let others = identity.index().living(&key).filter(|id| Some(*id) != renamed);
         others.map(|id| Entity { account, id }).filter(|it| identity.may_exist(*it)).collect()
     };
     let is_namesake = |other: &Entity| fold(&directory_name(identity, *other)) == fold(name);

@@ -95,7 +95,7 @@ pub(super) fn namesakes(identity: &Identity, entity: Entity, arn: &str) -> Vec<E
         return Vec::new();
     };
     let (account, name) = (entity.account, NameKey::new(entity.account, kind, name));
-    let all = identity.index().named(&name).map(|id| Entity { account, id });
+    let all = identity.index().living(&name).map(|id| Entity { account, id });
     all.filter(|other| *other != entity && identity.may_exist(*other)).collect()
 }
 

@@ -212,6 +212,11 @@ impl Doubts {
         self.views.get(key)
     }
 
+    /// Returns true if a slot whose key begins with `prefix` has a view.
+    pub(crate) fn has_view_under(&self, prefix: &[u8]) -> bool {
+        self.views.has_any_under(prefix)
+    }
+
     /// The digest of all that is to be read otherwise than the state has it; `None` if nothing is.
     pub(crate) fn digest(&self) -> Option<&Digest> {
         self.views.digest()

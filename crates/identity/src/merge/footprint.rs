@@ -13,7 +13,7 @@ use std::{
 };
 
 use crdt::Name;
-use model::UniqueId;
+use model::{Key, UniqueId};
 use twox_hash::XxHash3_128;
 use wire::v1::SessionClaims;
 
@@ -29,7 +29,7 @@ thread_local! {
 /// The facts that one command relied on.
 #[derive(Default)]
 pub(crate) struct Footprint {
-    /// The hashes of the keys that it read.
+    /// The hashes of the keys that it read. An inverted one stands for all slots of a field.
     read: Vec<u128>,
     /// The transactions that it depends on, besides those that follow from `read`.
     pub(crate) sources: BTreeSet<Name>,
@@ -77,7 +77,9 @@ pub(super) struct Allowed {
 impl Footprint {
     /// Returns true if the command read the slot other than in [`without_copying`].
     pub(super) fn has_read(&self, key: &[u8]) -> bool {
-        self.read.binary_search(&XxHash3_128::oneshot(key)).is_ok()
+        let has = |hash| self.read.binary_search(&hash).is_ok();
+        has(XxHash3_128::oneshot(key))
+            || key.get(..Key::QUALIFIER_AT).is_some_and(|field| has(!XxHash3_128::oneshot(field)))
     }
 }
 
@@ -133,6 +135,13 @@ pub(crate) fn depend_on(markers: impl IntoIterator<Item = UniqueId>) {
 pub(crate) fn note_read(key: &[u8]) {
     if MAY_COPY.get() {
         note(|footprint| footprint.read.push(XxHash3_128::oneshot(key)));
+    }
+}
+
+/// Notes that the command read all slots of an entity's field.
+pub(crate) fn note_field_read(prefix: &[u8; Key::QUALIFIER_AT]) {
+    if MAY_COPY.get() {
+        note(|footprint| footprint.read.push(!XxHash3_128::oneshot(prefix)));
     }
 }
 

@@ -304,7 +304,7 @@ impl Identity {
 
     fn named(&self, name: &NameKey) -> Vec<Entity> {
         let account = name.account;
-        self.index().named(name).map(|id| Entity { account, id }).collect()
+        self.index().living(name).map(|id| Entity { account, id }).collect()
     }
 
     /// Whoever may have a name and may exist, the likeliest first, then who was given it first:

@@ -106,8 +106,7 @@ impl Counted {
         if identity.state().count(&prefix) <= self.never_over() {
             return Vec::new();
         }
-        let slots = identity.slots(&prefix);
-        let possible = slots.filter(|(_, siblings)| siblings.iter().any(|s| s.value.is_some()));
+        let possible = identity.present(Entity { account, id: owner }, tag);
         possible.filter_map(|(key, _)| Key::from_bytes(&key).ok()).collect()
     }
 

@@ -10,7 +10,7 @@ mod note;
 mod seal;
 
 use base64::Engine as _;
-use model::{AccountId, Key, Timestamp, UniqueId, UniqueIdKind};
+use model::{AccountId, Entropy, Key, Timestamp, UniqueId, UniqueIdKind};
 use wire::{
     Message as _,
     v1::{self, authorization_record as message},
@@ -112,7 +112,7 @@ impl Record {
     pub(super) fn slots(&self) -> impl Iterator<Item = Box<[u8]>> {
         let mut slots = Vec::with_capacity(self.pinned.len() + 8);
         for decision in &self.decisions {
-            decision.keys.names().for_each(|key| slots.extend(decision.slots_of(key)));
+            decision.keys.stored_names().for_each(|key| slots.extend(decision.slots_of(key)));
             slots.extend(decision.renamable().into_iter().flat_map(arn_slots));
         }
         slots.extend_from_slice(&self.pinned);
@@ -185,6 +185,13 @@ pub(super) fn arn_slots(Entity { account, id }: Entity) -> [Box<[u8]>; 2] {
 /// Returns the tag that a folded condition key reads from the resource.
 pub(crate) fn resource_tag(key: &str) -> Option<&str> {
     key.strip_prefix("aws:resourcetag/").or_else(|| key.strip_prefix("iam:resourcetag/"))
+}
+
+/// Returns true if a folded condition key's value can come from a slot.
+fn is_stored(key: &str) -> bool {
+    let id = UniqueId::generate(UniqueIdKind::User, &Entropy::new([0; 32]), "any");
+    let user = Some(Entity { account: AccountId::LEAST, id });
+    !slots_of(key, user, user).is_empty()
 }
 
 /// Returns the slots that a folded condition key's value comes from.

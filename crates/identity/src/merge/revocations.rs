@@ -8,6 +8,7 @@ pub(crate) mod access;
 pub(super) mod sent;
 
 use crdt::Sibling;
+use model::Author;
 use wire::transaction::Meta;
 
 use crate::{Caller, Identity};
@@ -25,10 +26,22 @@ pub(crate) fn may_be_undone(
     (caller, action): (&Caller, &str),
     side: &Sibling<Meta>,
 ) -> bool {
-    let call = &side.meta.call;
-    !identity.doubts().is_stable(&side.dot)
-        && (call.author != caller.author()
-            || call.action.trim_end_matches(super::missed::NOT_FOUND) != action)
+    !identity.doubts().is_stable(&side.dot) && CallKind::of(side) != CallKind::new(caller, action)
+}
+
+/// An author and an action. A doubt about one such call also concerns the later ones.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct CallKind(Author, Box<str>);
+
+impl CallKind {
+    pub(crate) fn new(caller: &Caller, action: &str) -> Self {
+        Self(caller.author(), action.into())
+    }
+
+    pub(crate) fn of(write: &Sibling<Meta>) -> Self {
+        let call = &write.meta.call;
+        Self(call.author.clone(), call.action.trim_end_matches(super::missed::NOT_FOUND).into())
+    }
 }
 
 /// Runs reads that check a call. A later write to their slots holds the caller's own value.

@@ -251,7 +251,7 @@ impl Identity {
         let key = NameKey::new(account, kind, name);
         let mut found = self
             .index()
-            .named(&key)
+            .living(&key)
             .map(|id| Entity { account, id })
             .filter(|entity| self.may_exist(*entity) && wanted(entity));
         let (Some(first), second) = (found.next(), found.next()) else { return None };
@@ -333,7 +333,7 @@ impl Identity {
         let key = NameKey::new(account, kind, name);
         let taken = self
             .index()
-            .named(&key)
+            .living(&key)
             .map(|id| Entity { account, id })
             .any(|entity| Some(entity) != except && self.may_exist(entity));
         if taken || self.is_held_elsewhere(&key) {

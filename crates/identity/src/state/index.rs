@@ -8,6 +8,7 @@
 
 mod documents;
 mod ends;
+mod namesakes;
 mod whole;
 
 use std::{
@@ -21,15 +22,18 @@ use model::{AccountId, KeyRef, UniqueId, UniqueIdKind};
 use policy::Document;
 use wire::{transaction::Meta, v1};
 
-use self::documents::{document_kind, documents};
 pub(crate) use self::{
     documents::{deny_all, parse_document},
     whole::Indexing,
 };
+use self::{
+    documents::{document_kind, documents},
+    namesakes::Fate,
+};
 use super::field::SERVICE_CREDENTIAL;
 use crate::{
     NameKey,
-    merge::over_limit::Counted,
+    merge::{over_limit::Counted, revocations::CallKind},
     state::{
         field::{
             self, ACCESS_KEY, AWS_POLICY, BOUNDARY, DELEGATION_DECISION, DIRECTORY_PROFILE,
@@ -57,6 +61,7 @@ pub(crate) struct Index {
     names: BTreeMap<NameKey, SmallSet<UniqueId>>,
     /// Those that several entities may have.
     crowded: BTreeSet<NameKey>,
+    namesakes: namesakes::Namesakes,
     heads: BTreeMap<(AccountId, UniqueIdKind), BTreeSet<UniqueId>>,
     /// Group to users, policy to principals, owner to access keys, role to instance profiles.
     /// Also a topic of the bin to its entries.
@@ -101,6 +106,7 @@ pub(crate) enum Touch {
 enum Entry {
     Name(NameKey, UniqueId),
     Head(AccountId, UniqueIdKind, UniqueId),
+    Deleted(AccountId, UniqueId, CallKind),
     ExternalId((AccountId, u16, Box<str>), UniqueId),
     Source { account: AccountId, target: UniqueId, source: UniqueId },
     Bounded { account: AccountId, policy: UniqueId, owner: UniqueId },
@@ -134,9 +140,11 @@ impl Index {
         }
     }
 
-    /// A name that several entities may have.
-    fn add_crowded(&mut self, name: NameKey) {
-        self.crowded.insert(name.clone());
+    /// Notes a name that several entities may have. `newest` is the last one to get it.
+    fn add_crowded(&mut self, name: NameKey, newest: Option<UniqueId>) {
+        let is_new = self.crowded.insert(name.clone());
+        let ids = if is_new { Vec::from_iter(self.named(&name)) } else { Vec::from_iter(newest) };
+        ids.into_iter().for_each(|id| self.add_namesake(&name, id));
         self.touched.push(Touch::Name(name));
     }
 
@@ -150,13 +158,15 @@ impl Index {
                     taken.get_mut().insert(id);
                     if taken.get().is_crowded() {
                         let name = taken.key().clone();
-                        self.add_crowded(name);
+                        self.add_crowded(name, Some(id));
                     }
                 }
             },
             Entry::Head(account, kind, id) => {
                 self.heads.entry((account, kind)).or_default().insert(id);
+                self.namesakes.set((account, id), &Fate::Living, true);
             }
+            Entry::Deleted(account, id, by) => self.namesakes.set_deletion((account, id), by, true),
             Entry::Source { account, target, source } => {
                 let sources = self.sources.entry((account, target)).or_default();
                 sources.insert(source);
@@ -201,19 +211,25 @@ impl Index {
             Entry::Name(name, id) => {
                 take(&mut self.names, &name, &id);
                 if self.crowded.contains(&name) {
-                    if !self.names.get(&name).is_some_and(SmallSet::is_crowded) {
+                    self.namesakes.remove(&name, id);
+                    if let Some(SmallSet::One(last)) = self.names.get(&name) {
+                        self.namesakes.remove(&name, *last);
                         self.crowded.remove(&name);
                     }
                     self.touched.push(Touch::Name(name));
                 }
             }
             Entry::Head(account, kind, id) => {
+                self.namesakes.set((account, id), &Fate::Living, false);
                 if let Some(heads) = self.heads.get_mut(&(account, kind)) {
                     heads.remove(&id);
                     if heads.is_empty() {
                         self.heads.remove(&(account, kind));
                     }
                 }
+            }
+            Entry::Deleted(account, id, by) => {
+                self.namesakes.set_deletion((account, id), by, false)
             }
             Entry::Source { account, target, source } => {
                 take(&mut self.sources, &(account, target), &source);
@@ -319,7 +335,7 @@ impl Index {
             .take_while(move |key| key.starts_with(&prefix))
     }
 
-    /// The entities that may have a name.
+    /// The entities that may have a name, also the deleted ones.
     pub(crate) fn named(&self, name: &NameKey) -> impl Iterator<Item = UniqueId> + use<'_> {
         self.names.get(name).into_iter().flat_map(SmallSet::iter).copied()
     }
@@ -478,6 +494,9 @@ fn entries(key: &KeyRef<'_>, siblings: &[Sibling<Meta>], mut each: impl FnMut(En
         return topics.for_each(|target| each(Entry::Source { account, target, source: id }));
     }
     let possible = siblings.iter().any(|sibling| sibling.value.is_some());
+    if !possible && tag == HEAD.tag() {
+        siblings.iter().for_each(|side| each(Entry::Deleted(account, id, CallKind::of(side))));
+    }
     let Some(kind) = id.kind().filter(|_| possible) else { return };
     let texts = || read::<v1::Text, _>(siblings);
     ends::of_slot(key, siblings, |end| each(Entry::End(end)));

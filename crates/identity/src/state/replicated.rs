@@ -477,12 +477,15 @@ impl Followers<'_> {
 }
 
 impl Writing<'_> {
-    /// Calls write again what they rely on, mostly the heads of entities. What then reads as it did
-    /// changes nothing that is derived of it; of a name it counts who wrote it.
+    /// Calls repeat the values that they rely on, mostly the heads of entities. A repeated value
+    /// changes no derived data, except for a name and a deletion, whose writer counts.
     fn follow(&mut self, moment: Moment, key: &[u8], siblings: &[Sibling<Meta>]) {
         let Self { followers, before } = self;
+        let is_of = |tag| Key::tag_of(key) == Some(tag);
+        let has_writer =
+            |one: &Sibling<Meta>| is_of(NAME.tag()) || is_of(HEAD.tag()) && one.value.is_none();
         match (moment, siblings) {
-            (Moment::Before, [one]) if Key::tag_of(key) != Some(NAME.tag()) => {
+            (Moment::Before, [one]) if !has_writer(one) => {
                 *before = Some(one.clone());
             }
             (Moment::Before, _) => followers.follow(moment, key, siblings),

@@ -453,6 +453,7 @@ fn hash(bytes: &[u8]) -> String {
 
 #[cfg(test)]
 mod tests {
+    use super::journal::Entry;
     use std::collections::BTreeSet;
 
     use super::*;
@@ -612,7 +613,7 @@ mod tests {
         let (kept, _) = trail(directory, &[]);
         let write = |(day, account): &(u64, &str)| {
             let key = kept.names.log_key(account, at(day * 86_400), *day, OTHERS);
-            kept.write(&key, b"x", "").unwrap();
+            kept.write(&key, ["x"], "").unwrap();
             key
         };
         let keys = files.iter().map(write).collect();

@@ -31,7 +31,7 @@ use crate::{
         fact::Fact,
         footprint::without_copying,
         reliance,
-        revocations::{self, access, may_be_undone},
+        revocations::{self, CallKind, access, may_be_undone},
     },
     state::{
         entity::Entity,
@@ -48,6 +48,13 @@ const NAMESAKES_MAX: usize = 16;
 /// The most members that a replacement removes, or adds, again. They must fit into its transaction.
 pub(crate) const MEMBERS_MAX: usize = 500;
 
+#[derive(Clone, Copy)]
+enum Among {
+    Living,
+    /// The entities whose deletion this call may have to repeat.
+    Deleted,
+}
+
 /// Extends the sorted writes of a successful removal to the deleted entities with its names.
 pub(crate) fn reach_namesakes(
     identity: &Identity,
@@ -60,7 +67,9 @@ pub(crate) fn reach_namesakes(
         || if let Command::Provision(it) = command { in_provision(it) } else { command.removal() };
     let Some(removal) = has_namesakes.then(removal).flatten() else { return };
     let mut missed = Missed::new(identity, ctx, command, &removal);
-    let live = without_copying(|| missed.named(&removal.owner).find(|it| identity.may_exist(*it)));
+    let live = without_copying(|| {
+        missed.named(&removal.owner, Among::Living).find(|it| identity.may_exist(*it))
+    });
     // A replacement that removes no member succeeds without the permission to remove one.
     let is_list = removal.parts.iter().any(|part| matches!(part, Part::MembersBut(_)));
     let live = live.filter(|it| {
@@ -238,29 +247,42 @@ impl<'a> Missed<'a> {
     /// Returns the entities that a call can mean, and whose deletion may be undone.
     fn deleted(&self, owner: &Owner) -> Vec<Entity> {
         let may_return = |it: &Entity| may_return(self.identity, self.call(), &HEAD.key_array(*it));
-        self.named(owner).filter(may_return).take(NAMESAKES_MAX).collect()
+        let mut seen = BTreeSet::new();
+        let all = self.named(owner, Among::Deleted).filter(|it| seen.insert(it.id));
+        all.filter(may_return).take(NAMESAKES_MAX).collect()
     }
 
-    /// Returns the entities with the name in a call, also those that were just deleted.
-    fn named(&self, owner: &Owner) -> impl Iterator<Item = Entity> + use<> {
+    /// Returns the entities with the name in a call.
+    fn named(&self, owner: &Owner, among: Among) -> impl Iterator<Item = Entity> + use<'a> {
         let (identity, account) = (self.identity, self.ctx.caller.account);
-        let named =
-            |kind: UniqueIdKind, name| identity.index().named(&NameKey::new(account, kind, name));
-        let ids: Vec<UniqueId> = match owner {
-            Owner::Named(kind, name) => named(*kind, name).collect(),
-            Owner::Arn(kind, text) => text.parse().map_or(Vec::new(), |arn: Arn| {
-                let key = NameKey::new(account, *kind, name_in(*kind, &arn).unwrap_or_default());
-                let is_own = |&id: &UniqueId| identity.arns(Entity { account, id }).contains(&arn);
-                identity.index().named(&key).filter(is_own).collect()
+        let (caller, action) = self.call();
+        let named = |kind: UniqueIdKind, name: &str| -> Box<dyn Iterator<Item = UniqueId>> {
+            let name = NameKey::new(account, kind, name);
+            match among {
+                Among::Living => Box::new(identity.index().living(&name)),
+                Among::Deleted => Box::new(
+                    identity.index().deleted_by_others(&name, CallKind::new(caller, action)),
+                ),
+            }
+        };
+        let ids = match owner {
+            Owner::Named(kind, name) => Some(named(*kind, name)),
+            Owner::Arn(kind, text) => text.parse().ok().map(|arn: Arn| {
+                let all = named(*kind, name_in(*kind, &arn).unwrap_or_default());
+                Box::new(
+                    all.filter(move |&id| identity.arns(Entity { account, id }).contains(&arn)),
+                ) as _
             }),
-            Owner::Id(id) => all_ids(identity, Entity { account, id: *id }),
+            Owner::Id(id) => {
+                Some(Box::new(all_ids(identity, Entity { account, id: *id }).into_iter()) as _)
+            }
             Owner::Account
             | Owner::Caller
             | Owner::Scp(_)
             | Owner::Unnamed(_)
-            | Owner::Requester => Vec::new(),
+            | Owner::Requester => None,
         };
-        ids.into_iter().map(move |id| Entity { account, id })
+        ids.into_iter().flatten().map(move |id| Entity { account, id })
     }
 
     /// Returns the user that had an API key until an unsettled call.

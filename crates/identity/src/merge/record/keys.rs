@@ -1,8 +1,10 @@
 //! The condition keys of a recorded decision, in their stored form.
 
+use std::sync::LazyLock;
+
 use wire::v1::authorization_record::Key;
 
-use super::resource_tag;
+use super::{is_stored, resource_tag};
 
 /// Room for the common keys of most calls.
 const USUAL_BYTES: usize = 256;
@@ -80,8 +82,11 @@ impl RecordedKeys {
         others.iter().all(|key| !name(key).is_empty()).then_some(Self { common, others })
     }
 
-    pub(super) fn names(&self) -> impl Iterator<Item = &str> {
-        self.lines().map(|(name, _)| name).chain(self.others.iter().map(name))
+    /// Returns the recorded keys that a slot may stand behind. It can list an unknown one too.
+    pub(super) fn stored_names(&self) -> impl Iterator<Item = &str> {
+        static COMMON: LazyLock<Vec<&str>> =
+            LazyLock::new(|| COMMON_KEYS.into_iter().filter(|key| is_stored(key)).collect());
+        COMMON.iter().copied().chain(self.others.iter().map(name))
     }
 
     pub(crate) fn get(&self, wanted: &str) -> Option<Vec<&str>> {
@@ -102,13 +107,7 @@ impl RecordedKeys {
 
     /// Returns each common key that has a readable line, with its value.
     fn lines(&self) -> impl Iterator<Item = (&str, Option<&str>)> {
-        // `str::split` takes several times as long for such short lines.
-        let mut start = 0;
-        let lines = self.common.as_bytes().split(|byte| *byte == b'\n').map(move |line| {
-            start += line.len() + 1;
-            self.common.get(start - line.len() - 1..start - 1).unwrap_or_default()
-        });
-        COMMON_KEYS.iter().zip(lines).filter_map(|(name, line)| match line {
+        COMMON_KEYS.iter().zip(self.common.split('\n')).filter_map(|(name, line)| match line {
             "-" => Some((*name, None)),
             _ => Some((*name, Some(line.strip_prefix('=')?))),
         })
@@ -134,7 +133,7 @@ mod tests {
             let owned = Vec::from_iter(values.iter().map(|it| (*it).to_owned()));
             let keys = list.record(|name| (name == wanted).then_some(owned.as_slice()));
             assert_eq!(keys.get(wanted).as_deref(), Some(values));
-            assert!(keys.names().eq([wanted]));
+            assert!(keys.lines().map(|it| it.0).chain(keys.others.iter().map(name)).eq([wanted]));
         }
     }
 

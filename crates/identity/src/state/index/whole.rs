@@ -50,6 +50,7 @@ impl Indexing {
             }
             Entry::Account(id, account) => self.accounts.push((id, account)),
             Entry::Bounded { .. }
+            | Entry::Deleted(..)
             | Entry::Device { .. }
             | Entry::Approved { .. }
             | Entry::End(_)
@@ -103,7 +104,7 @@ impl Index {
     fn note_many(&mut self) {
         let crowded = self.names.iter().filter(|(_, ids)| ids.is_crowded());
         let crowded: Vec<NameKey> = crowded.map(|(name, _)| name.clone()).collect();
-        crowded.into_iter().for_each(|name| self.add_crowded(name));
+        crowded.into_iter().for_each(|name| self.add_crowded(name, None));
         let is_key = |id: &UniqueId| id.kind() == Some(UniqueIdKind::AccessKey);
         for ((account, target), sources) in &self.sources {
             let keys = Counted::access_keys(*account, *target);

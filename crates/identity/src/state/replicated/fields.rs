@@ -12,7 +12,7 @@ use wire::{Message, transaction::Meta, v1};
 use super::Identity;
 use crate::{
     Read,
-    merge::footprint::note_read,
+    merge::footprint::{note_field_read, note_read},
     state::{
         entity::Entity,
         field::Field,
@@ -38,6 +38,22 @@ impl Identity {
             let siblings = self.doubts.view(&key).map_or(siblings, Vec::as_slice);
             (key, siblings)
         })
+    }
+
+    /// Returns the slots of an entity's field that may have a value, in order. Unless one of them
+    /// has a view, it does not visit the tombstones, of which an outage can leave very many.
+    pub(crate) fn present(
+        &self,
+        Entity { account, id }: Entity,
+        tag: u16,
+    ) -> impl Iterator<Item = (Box<[u8]>, &[Sibling<Meta>])> {
+        let prefix = Key::fixed_part(account, id, tag);
+        note_field_read(&prefix);
+        let has_view = self.doubts.has_view_under(&prefix);
+        let stored = (!has_view).then(|| self.state.present(&prefix));
+        let viewed = has_view.then(|| Vec::from_iter(self.slots(&prefix))).into_iter().flatten();
+        let viewed = viewed.filter(|(_, sides)| sides.iter().any(|side| side.value.is_some()));
+        stored.into_iter().flatten().chain(viewed)
     }
 
     /// A field of an entity.
@@ -74,14 +90,13 @@ impl Identity {
     pub(crate) fn read_all<M: Message + Default>(
         &self,
         field: &Field<M>,
-        Entity { account, id }: Entity,
+        entity: Entity,
     ) -> Vec<(Box<str>, Read<M>)> {
-        self.slots(&Key::field_prefix(account, id, field.tag()))
+        self.present(entity, field.tag())
             .filter_map(|(key, siblings)| {
                 let qualifier = KeyRef::from_bytes(&key).ok()?.qualifier.into();
                 Some((qualifier, read(siblings)))
             })
-            .filter(|(_, value)| value.is_possible())
             .collect()
     }
 
@@ -115,8 +130,8 @@ impl Identity {
         field: &Field<wire::v1::Document>,
         entity: Entity,
     ) -> Vec<(Box<str>, Sides)> {
-        self.qualifiers_ever(field, entity)
-            .into_iter()
+        self.present(entity, field.tag())
+            .filter_map(|(key, _)| Some(Key::from_bytes(&key).ok()?.field.qualifier))
             .map(|qualifier| {
                 let sides = self.document(field, entity, &qualifier).to_vec();
                 (qualifier, sides)

@@ -52,7 +52,7 @@ fn loses_restriction(identity: &Identity, entity @ Entity { account, id }: Entit
         return false;
     };
     let name = NameKey::new(account, kind, &identity.face(entity).name);
-    let all = identity.index().named(&name).map(|id| Entity { account, id });
+    let all = identity.index().living(&name).map(|id| Entity { account, id });
     let is_deleted = |it: &Entity| {
         identity.state().get(&HEAD.key_array(*it)).iter().all(|side| side.value.is_none())
     };
