@@ -8,7 +8,7 @@ x-confined: &confined
 
 x-writ: &writ
   <<: *confined
-  image: writ:0.4.0
+  image: writ:0.5.0
   # The service `kek` builds the image. A public image with this name would not be Writ.
   pull_policy: never
 

@@ -1,5 +1,5 @@
 # The Writ image. Build it from the repository's root:
-#   docker build -f deploy/docker/Dockerfile -t writ:0.4.0 .
+#   docker build -f deploy/docker/Dockerfile -t writ:0.5.0 .
 # `deploy/docker/build` sets ORIGIN=prebuilt to package an existing binary instead.
 ARG ORIGIN=source
 

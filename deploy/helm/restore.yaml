@@ -38,7 +38,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: restore
-          image: localhost/writ:0.4.0
+          image: localhost/writ:0.5.0
           args:
             - backup
             - restore

@@ -28,7 +28,7 @@ spec:
             capabilities: {drop: [ALL]}
       initContainers:
         - name: writ
-          image: localhost/writ:0.4.0
+          image: localhost/writ:0.5.0
           # This makes it a sidecar: it starts before the application, and stops after it.
           restartPolicy: Always
           env:
