@@ -7,7 +7,7 @@
 
 use std::{
     collections::{BTreeMap, btree_map::Entry},
-    mem,
+    fmt, mem,
 };
 
 use crate::{
@@ -56,7 +56,18 @@ pub struct Overwritten<M>(Kept<M>);
 enum Kept<M> {
     /// At most [`FEW`], in no order.
     Few(Vec<Gone<M>>),
-    Many(BTreeMap<Name, Gone<M>>, Box<Values>),
+    Many(BTreeMap<Name, Gone<M>>, Box<Values>, Marked),
+}
+
+/// The siblings that [`Overwritten::mark`] selected, until [`Overwritten::unmark`].
+#[derive(Clone, Default)]
+struct Marked(Option<Box<[Name]>>);
+
+/// Two equal states may differ in this cache.
+impl fmt::Debug for Marked {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str("Marked")
+    }
 }
 
 /// The number of siblings with each value.
@@ -94,7 +105,7 @@ impl<M> Overwritten<M> {
     pub fn len(&self) -> usize {
         match &self.0 {
             Kept::Few(few) => few.len(),
-            Kept::Many(many, _) => many.len(),
+            Kept::Many(many, ..) => many.len(),
         }
     }
 
@@ -102,7 +113,7 @@ impl<M> Overwritten<M> {
     pub fn iter(&self) -> impl Iterator<Item = &Gone<M>> {
         let (few, many) = match &self.0 {
             Kept::Few(few) => (few.as_slice(), None),
-            Kept::Many(many, _) => (&[][..], Some(many)),
+            Kept::Many(many, ..) => (&[][..], Some(many)),
         };
         few.iter().chain(many.into_iter().flat_map(BTreeMap::values).inspect(steps::visit))
     }
@@ -112,7 +123,7 @@ impl<M> Overwritten<M> {
     pub fn values(&self) -> impl Iterator<Item = Option<&Value>> {
         let (few, many) = match &self.0 {
             Kept::Few(few) => (few.as_slice(), None),
-            Kept::Many(_, values) => (&[][..], Some(values.0.keys().inspect(steps::visit))),
+            Kept::Many(_, values, _) => (&[][..], Some(values.0.keys().inspect(steps::visit))),
         };
         let few = few.iter().map(|gone| &gone.sibling.value);
         few.chain(many.into_iter().flatten()).map(Option::as_ref)
@@ -123,21 +134,21 @@ impl<M> Overwritten<M> {
     pub fn has_value(&self, value: &Option<Value>) -> bool {
         match &self.0 {
             Kept::Few(few) => few.iter().any(|gone| gone.sibling.value == *value),
-            Kept::Many(_, values) => values.0.contains_key(value),
+            Kept::Many(_, values, _) => values.0.contains_key(value),
         }
     }
 
     pub(crate) fn get(&self, dot: &Name) -> Option<&Gone<M>> {
         match &self.0 {
             Kept::Few(few) => few.iter().find(|gone| name(&gone.sibling.dot) == *dot),
-            Kept::Many(many, _) => many.get(dot),
+            Kept::Many(many, ..) => many.get(dot),
         }
     }
 
     pub(crate) fn get_mut(&mut self, dot: &Name) -> Option<&mut Gone<M>> {
         match &mut self.0 {
             Kept::Few(few) => few.iter_mut().find(|gone| name(&gone.sibling.dot) == *dot),
-            Kept::Many(many, _) => many.get_mut(dot),
+            Kept::Many(many, ..) => many.get_mut(dot),
         }
     }
 
@@ -152,11 +163,11 @@ impl<M> Overwritten<M> {
                 few.push(gone);
                 if few.len() > FEW {
                     let few = mem::take(few);
-                    self.0 = Kept::Many(BTreeMap::new(), Box::default());
+                    self.0 = Kept::Many(BTreeMap::new(), Box::default(), Marked::default());
                     few.into_iter().for_each(|gone| self.push(gone));
                 }
             }
-            Kept::Many(many, values) => {
+            Kept::Many(many, values, _) => {
                 values.add(&gone);
                 if let Some(replaced) = many.insert(name(&gone.sibling.dot), gone) {
                     values.remove(&replaced);
@@ -168,7 +179,7 @@ impl<M> Overwritten<M> {
     pub(crate) fn retain(&mut self, mut keep: impl FnMut(&Gone<M>) -> bool) {
         match &mut self.0 {
             Kept::Few(few) => few.retain(keep),
-            Kept::Many(many, values) => {
+            Kept::Many(many, values, _) => {
                 many.extract_if(.., |_, gone| !keep(gone))
                     .for_each(|(_, gone)| values.remove(&gone));
                 if many.len() <= FEW {
@@ -176,6 +187,32 @@ impl<M> Overwritten<M> {
                 }
             }
         }
+    }
+
+    /// Selects some of many siblings by a scan, unless a selection exists.
+    pub(crate) fn mark(&mut self, selects: impl Fn(&Gone<M>) -> bool) {
+        if let Kept::Many(many, _, Marked(marked @ None)) = &mut self.0 {
+            let selected = many.iter().inspect(steps::visit).filter(|(_, gone)| selects(gone));
+            *marked = Some(selected.map(|(dot, _)| *dot).collect());
+        }
+    }
+
+    pub(crate) fn unmark(&mut self) {
+        if let Kept::Many(_, _, marked) = &mut self.0 {
+            *marked = Marked(None);
+        }
+    }
+
+    /// Returns the selected siblings and `others`, or all siblings if there is no selection.
+    pub(crate) fn marked_and<I>(&self, others: impl FnOnce() -> I) -> Vec<&Gone<M>>
+    where
+        I: IntoIterator<Item = Name>,
+    {
+        let Kept::Many(many, _, Marked(Some(marked))) = &self.0 else {
+            return self.iter().collect();
+        };
+        let dots = marked.iter().copied().chain(others()).inspect(steps::visit);
+        dots.filter_map(|dot| many.get(&dot)).collect()
     }
 
     /// All that can have stood for who had applied just `deps`, and maybe others of those: whoever
@@ -186,7 +223,7 @@ impl<M> Overwritten<M> {
                 let heard = few.iter().filter(|gone| covers(deps, &gone.sibling.dot));
                 heard.map(|gone| name(&gone.sibling.dot)).collect()
             }
-            Kept::Many(many, _) => {
+            Kept::Many(many, ..) => {
                 let upto = |node| (node, 0)..=(node, deps.get(&node));
                 let last = nodes(many).filter_map(|node| many.range(upto(node)).next_back());
                 last.map(|(dot, _)| *dot).collect()
@@ -198,7 +235,7 @@ impl<M> Overwritten<M> {
     pub(crate) fn unheard(&self, deps: &VersionVector) -> Vec<&Gone<M>> {
         match &self.0 {
             Kept::Few(few) => few.iter().filter(|gone| !covers(deps, &gone.sibling.dot)).collect(),
-            Kept::Many(many, _) => {
+            Kept::Many(many, ..) => {
                 let after = |node| (node, deps.get(&node) + 1)..=(node, u64::MAX);
                 let after = nodes(many).flat_map(|node| many.range(after(node)));
                 after.map(|(_, gone)| gone).inspect(steps::visit).collect()

@@ -193,7 +193,8 @@ impl<M, C: Cause<M>> PastWith<M, C> {
     pub fn view(&self, key: &[u8], siblings: &[Sibling<M>]) -> Option<Siblings<M>> {
         let slot = self.slots.get(key).filter(|slot| !slot.doubted.is_empty())?;
         let doubters = |sibling: &Sibling<M>| slot.doubted.get(&name(&sibling.dot));
-        let standing = slot.standing(|by| !slot.doubted.contains_key(by));
+        let standing =
+            slot.standing(slot.gone.marked_and(|| []), |by| !slot.doubted.contains_key(by));
         let standing = standing.into_values().map(|gone| &gone.sibling);
         let is_forgotten = |s: &&Sibling<M>| s.value.is_none() && doubters(s).is_none();
         let (removals, others): (Vec<_>, Vec<_>) = standing.partition(is_forgotten);
@@ -326,6 +327,12 @@ impl<M, C: Cause<M>> PastSlotWith<M, C> {
             gone.push(Gone { sibling: sibling.clone(), by: vec![Overwriter { dot, relies }] });
         }
         let viewed = !doubted.is_empty();
+        if doubted.contains_key(&name(&dot)) {
+            gone.unmark();
+        } else if viewed && inherited.is_empty() {
+            // Only a sibling with a doubted overwriter can stand again.
+            gone.mark(|gone| gone.is_overwritten(|by| doubted.contains_key(by)));
+        }
         for doubter in inherited {
             self.doubt(name(&dot), &doubter);
         }
@@ -348,13 +355,19 @@ impl<M, C: Cause<M>> PastSlotWith<M, C> {
             return standing.map(|gone| &gone.sibling).collect();
         }
         let counts = |by: &Name| heard(&Dot::new(by.0, by.1)) && !is_known(&self.doubted, by, deps);
-        let standing = self.standing(counts).into_values().map(|gone| &gone.sibling);
+        // Each other sibling has an overwriter that counts.
+        let candidates = self.gone.marked_and(|| {
+            let unheard = self.gone.unheard(deps).into_iter().map(|gone| name(&gone.sibling.dot));
+            unheard.chain(self.gone.last_heard(deps))
+        });
+        let standing = self.standing(candidates, counts).into_values().map(|gone| &gone.sibling);
         standing.filter(|sibling| heard(&sibling.dot)).collect()
     }
 
     /// Remembers what another state remembers of it, as well.
     fn join(&mut self, other: Self) {
         let PastSlotWith { gone, doubted } = other;
+        self.gone.unmark();
         for Gone { sibling, by } in gone.iter() {
             match self.gone.get_mut(&name(&sibling.dot)) {
                 Some(known) => {
@@ -386,6 +399,7 @@ impl<M, C: Cause<M>> PastSlotWith<M, C> {
         while let Some(dot) = names.pop() {
             if doubter.add_to(self.doubted.entry(dot).or_default()) {
                 is_news = true;
+                self.gone.unmark();
                 names.extend(self.relying(&dot));
             }
         }
@@ -398,9 +412,14 @@ impl<M, C: Cause<M>> PastSlotWith<M, C> {
         by.filter(|by| by.relies).map(|by| name(&by.dot)).collect()
     }
 
-    /// Those of the overwritten whom nobody that counts overwrote, directly or through others.
-    fn standing(&self, counts: impl Fn(&Name) -> bool) -> BTreeMap<Name, &Gone<M>> {
-        let left = self.gone.iter().filter(|gone| !gone.is_overwritten(&counts));
+    /// Returns the siblings that no transaction that counts overwrote, directly or through others.
+    /// Each sibling outside `candidates` must have a direct overwriter that counts.
+    fn standing<'a>(
+        &'a self,
+        candidates: impl IntoIterator<Item = &'a Gone<M>>,
+        counts: impl Fn(&Name) -> bool,
+    ) -> BTreeMap<Name, &'a Gone<M>> {
+        let left = candidates.into_iter().filter(|gone| !gone.is_overwritten(&counts));
         let mut left: BTreeMap<Name, &Gone<M>> =
             left.map(|gone| (name(&gone.sibling.dot), gone)).collect();
         // Who overwrites comes after whom it overwrites, but not always by dot.
@@ -432,7 +451,8 @@ impl<M, C: Cause<M>> PastSlotWith<M, C> {
             return;
         }
         let counts = |by: &Name| !self.doubted.contains_key(by) && is_stable(by);
-        let mut left: BTreeSet<Name> = self.standing(counts).into_keys().collect();
+        let mut left: BTreeSet<Name> =
+            self.standing(self.gone.iter(), counts).into_keys().collect();
         self.gone.retain(|gone| left.contains(&name(&gone.sibling.dot)));
         left.extend(siblings().iter().map(|sibling| name(&sibling.dot)));
         self.doubted.retain(|dot, _| left.contains(dot));

@@ -6,6 +6,7 @@ use std::{cell::Cell, collections::BTreeSet, sync::Arc};
 
 use crdt::{
     Dot, Doubter, NodeId, Past, Sibling, State, Transaction, VersionVector, Write, advance, covers,
+    steps,
 };
 
 const KEY: &[u8] = b"k";
@@ -273,4 +274,70 @@ fn of_a_slot_that_was_written_often_the_last_of_each_is_seen() {
     let all = replica.state.vector().clone();
     replica.past.settle(&all, [KEY], |key| replica.state.get(key));
     assert!(replica.past.is_empty());
+}
+
+fn write(dot: Dot, deps: VersionVector, value: u8) -> Transaction<()> {
+    let writes = vec![Write { key: KEY.into(), value: Some([value].into()) }];
+    Transaction { dot, deps, meta: Arc::new(()), writes }
+}
+
+#[test]
+fn late_writes_to_a_doubted_slot_take_no_more_steps_than_early_ones() {
+    let mut replica = Replica::new();
+    let mut taken = Vec::new();
+    for seq in 1..=200 {
+        let (dot, deps) = (Dot::new(NodeId(1), seq), replica.state.vector().clone());
+        let before = steps::total();
+        replica.apply(&write(dot, deps.clone(), seq as u8));
+        replica.view();
+        assert!(replica.past.seen(KEY, replica.state.get(KEY), &deps).count() <= 2);
+        taken.push(steps::total() - before);
+        if seq == 3 {
+            replica.hear();
+            replica.past.doubt(KEY, &dot, &doubter());
+        }
+    }
+    assert_eq!(taken[199], taken[50]);
+}
+
+/// A copy of a slot has no cache, so it scans all overwritten values.
+#[test]
+fn a_doubted_slot_with_many_writes_answers_as_its_copy_does() {
+    for seed in 0..60 {
+        let mut random = fastrand::Rng::with_seed(seed);
+        let (mut replica, mut dots) = (Replica::new(), Vec::new());
+        let mut heard = [(); 3].map(|()| VersionVector::new());
+        replica.hear();
+        for _ in 0..100 {
+            let node = random.usize(..3);
+            if random.u8(..4) == 0 {
+                let other = heard[random.usize(..3)].clone();
+                other
+                    .iter()
+                    .for_each(|it| advance(&mut heard[node], Dot::new(*it.actor, it.counter)));
+            }
+            if random.u8(..60) == 0 {
+                advance(&mut heard[node], doubter().dot);
+            }
+            let actor = NodeId(node as u32 + 1);
+            let dot = Dot::new(actor, heard[node].get(&actor) + 1);
+            replica.apply(&write(dot, heard[node].clone(), random.u8(..3)));
+            advance(&mut heard[node], dot);
+            dots.push(dot);
+            if random.u8(..8) == 0 {
+                let recent = dots.len().saturating_sub(random.usize(1..6));
+                replica.past.doubt(KEY, &dots[recent], &doubter());
+            }
+            let mut copy = Replica { past: Past::default(), ..replica.clone() };
+            replica.past.slots().for_each(|(key, slot)| copy.past.join_slot(&key, slot.clone()));
+            assert_eq!(replica.view(), copy.view(), "seed {seed}");
+            for deps in &heard {
+                let seen = |of: &Replica| {
+                    let seen = of.past.seen(KEY, of.state.get(KEY), deps);
+                    BTreeSet::from_iter(seen.map(|it| (it.dot.actor, it.dot.counter)))
+                };
+                assert_eq!(seen(&replica), seen(&copy), "seed {seed}");
+            }
+        }
+    }
 }
