@@ -247,7 +247,7 @@ impl<'a> Question<'a> {
 
     /// Returns the ARN under which the credential acts.
     pub fn principal_arn(&self, identity: &Identity) -> Option<String> {
-        let own = String::from(self.caller()?.arn(identity));
+        let own = self.credential?.arn(identity);
         Some(match self.session_name.zip(own.rsplit_once('/')) {
             Some((name, (role, _))) => format!("{role}/{name}"),
             None => own,

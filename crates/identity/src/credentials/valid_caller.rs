@@ -3,6 +3,8 @@
 //! **Invariants.** [`ValidCaller::is_current`] is false after any change that could invalidate the
 //! caller. It may also be false after an unrelated change.
 
+use std::sync::OnceLock;
+
 use model::{Credential, Timestamp};
 
 use super::api_key;
@@ -22,6 +24,8 @@ pub struct ValidCaller {
     validated_at: u64,
     /// `None` if the dependencies are not tracked, so that each use needs the full check.
     dependencies: Option<Vec<Bucket>>,
+    /// It holds until a dependency changes.
+    arn: OnceLock<String>,
 }
 
 impl ValidCaller {
@@ -33,13 +37,26 @@ impl ValidCaller {
             None => caller.session.as_ref().map(|session| session.expires),
         };
         let dependencies = dependencies(identity, &caller);
-        let valid = Self { caller, expires, validated_at: identity.changes().now(), dependencies };
+        let valid = Self {
+            caller,
+            expires,
+            validated_at: identity.changes().now(),
+            dependencies,
+            arn: OnceLock::new(),
+        };
         (!valid.has_expired(now)).then_some(valid)
     }
 
     /// Returns the caller.
     pub fn caller(&self) -> &Caller {
         &self.caller
+    }
+
+    /// Returns [`Caller::arn`] in this state.
+    pub(crate) fn arn(&self, identity: &Identity) -> String {
+        let read = || self.caller.arn(identity).into();
+        let is_unchanged = self.is_unchanged(identity, ChangePosition(self.validated_at));
+        if is_unchanged { self.arn.get_or_init(read).clone() } else { read() }
     }
 
     /// Returns true if the caller is certainly still valid. Otherwise, call [`Self::new`] again.

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use identity::{
     Authority, Caller, Command, Ctx, Identity, KeyRing, Reply, ValidCaller, authorize,
+    authz::question::Question,
     console::{login, session},
     credentials::api_key::PresentedKey,
     find_key, open_claims, open_session,
@@ -49,7 +50,12 @@ impl Held {
             identity.apply(transaction).unwrap();
             let validate = |caller| ValidCaller::new(&identity, caller, now);
             match cached.as_ref().filter(|it| it.is_current(&identity, now)) {
-                Some(it) => assert!(validate(it.caller().clone()).is_some(), "cached: {plan}"),
+                Some(it) => {
+                    assert!(validate(it.caller().clone()).is_some(), "cached: {plan}");
+                    let asked = Question { credential: Some(it), ..Question::new("", "", now) };
+                    let arn = it.caller().arn(&identity).into();
+                    assert_eq!(asked.principal_arn(&identity), Some(arn), "cached: {plan}");
+                }
                 None => cached = self.caller(world, &identity).and_then(validate),
             }
         }
