@@ -47,7 +47,6 @@ const USERS_PER_COPY: u64 = 16;
 
 /// Makes transactions, each after all before.
 struct Author {
-    account: AccountId,
     caller: Caller,
     request: RequestContext,
     keys: KeyRing,
@@ -264,7 +263,6 @@ impl Author {
     fn new(account: AccountId, vector: VersionVector, node: Option<NodeId>) -> Self {
         let info = AccountInfo { created: Timestamp::from_ms(1), alias: None };
         Self {
-            account,
             caller: Caller {
                 account,
                 principal: Principal::Root,

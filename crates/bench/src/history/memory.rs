@@ -43,7 +43,7 @@ fn signed_by_a_user() -> (Author, Identity) {
     for command in [create_user("ada"), create_user("job"), put_policy("job"), group] {
         author.make(&mut state, command).unwrap();
     }
-    let id = state.id_of_name(author.account, model::UniqueIdKind::User, "job").unwrap();
+    let id = state.id_of_name(author.caller.account, model::UniqueIdKind::User, "job").unwrap();
     author.caller.principal = Principal::User(id);
     author.caller.credential = Credential::Certificate("0".repeat(64));
     freed_by_collection(&mut state);
