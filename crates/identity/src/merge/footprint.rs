@@ -133,15 +133,17 @@ pub(crate) fn depend_on(markers: impl IntoIterator<Item = UniqueId>) {
 
 /// Notes that the command read a slot.
 pub(crate) fn note_read(key: &[u8]) {
-    if MAY_COPY.get() {
-        note(|footprint| footprint.read.push(XxHash3_128::oneshot(key)));
-    }
+    note_read_by(|| XxHash3_128::oneshot(key));
 }
 
 /// Notes that the command read all slots of an entity's field.
 pub(crate) fn note_field_read(prefix: &[u8; Key::QUALIFIER_AT]) {
+    note_read_by(|| !XxHash3_128::oneshot(prefix));
+}
+
+fn note_read_by(hash: impl FnOnce() -> u128) {
     if MAY_COPY.get() {
-        note(|footprint| footprint.read.push(!XxHash3_128::oneshot(prefix)));
+        note(|footprint| footprint.read.push(hash()));
     }
 }
 

@@ -176,8 +176,8 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     Mutation {
         name: "a policy's version is made again once its removal is stable",
         file: "crates/identity/src/state/replicated.rs",
-        from: "if field.tag == POLICY_VERSION.tag() { Fate::Keep }",
-        to: "if field.tag == 0 { Fate::Keep }",
+        from: "if tag == POLICY_VERSION.tag() { Fate::Keep }",
+        to: "if tag == 0 { Fate::Keep }",
         caught_by: "-p identity --test it a_version_of_a_policy_is_never_another",
     },
     Mutation {

@@ -195,7 +195,7 @@ async fn read_log(
     Err(error)
 }
 
-/// Reads the transactions that follow `after` from a connected replica, or else from the saved copy.
+/// Reads the transactions after `after` from a connected replica, or else from the saved copy.
 async fn read_held(
     cluster: &Cluster,
     after: Dot,
