@@ -47,7 +47,7 @@ pub(super) enum Topic {
     Holder,
     /// The part led to the entity.
     Target,
-    /// The entity was deleted or brought back.
+    /// The entity was deleted or brought back. A deletion is also listed by name.
     Life,
     /// The entity is the successor of a deleted one.
     Successor,
@@ -224,10 +224,13 @@ pub(super) fn name_in(arn: &str) -> &str {
 /// Returns the keys under which the index lists an entry.
 pub(crate) fn topics(account: AccountId, value: &[u8]) -> BTreeSet<UniqueId> {
     let entry = v1::BinEntry::decode(value).unwrap_or_default();
+    let kind = entry.entity.parse().ok().and_then(|id: UniqueId| id.kind());
+    let deleted = kind.filter(|_| is_deletion(entry.cause())).map(|it| by_name(it, &entry.arn));
     let parts = entry.parts.iter();
     let named = parts.flat_map(|it| [(Topic::Holder, &it.holder), (Topic::Target, &it.target)]);
     let named = named
         .chain([(Topic::Life, &entry.entity), (Topic::Successor, &entry.successor)])
+        .chain(deleted.iter().map(|name| (Topic::Life, name)))
         .filter(|(_, it)| !it.is_empty());
     named.map(|(topic, address)| topic.marker(account, address)).collect()
 }

@@ -6,7 +6,7 @@ use crdt::Dot;
 use model::{AccountId, UniqueId};
 use policy::Effect;
 
-use super::bin::{Bin, Topic};
+use super::bin::{Bin, Topic, by_name};
 use crate::{
     Identity,
     merge::revocations,
@@ -33,6 +33,16 @@ pub(crate) fn all_ids(identity: &Identity, Entity { account, id }: Entity) -> Ve
     } else {
         vec![id]
     }
+}
+
+/// Returns the bin's entries that delete an entity with this one's name.
+pub(crate) fn deletions_of_name(
+    identity: &Identity,
+    entity @ Entity { account, id }: Entity,
+) -> impl Iterator<Item = UniqueId> {
+    let name = id.kind().map(|kind| by_name(kind, &identity.face(entity).name));
+    let topic = name.map(|name| Topic::Life.marker(account, &name));
+    topic.into_iter().flat_map(move |topic| identity.index().sources(account, topic))
 }
 
 /// Returns true if a missed removal named this entity as a whole.

@@ -23,7 +23,7 @@ pub(crate) mod twins;
 use model::{AccountId, UniqueId};
 
 pub(crate) use self::{
-    former::{all_ids, former_members, may_have, names_entity},
+    former::{all_ids, deletions_of_name, former_members, may_have, names_entity},
     retention::expire,
     step::undelete,
 };

@@ -35,6 +35,7 @@ mod cases;
 mod closed;
 mod coverage;
 mod crashes;
+mod crowds;
 mod decisions;
 pub(crate) mod directory;
 mod harmless;

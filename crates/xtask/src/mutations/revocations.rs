@@ -48,6 +48,13 @@ pub(super) const MUTATIONS: &[Mutation] = &[
         caught_by: CASES,
     },
     Mutation {
+        name: "reject brings back an entity that a removal skipped",
+        file: "crates/identity/src/merge/conflict/cause/reject.rs",
+        from: "&& may_skip(identity, entity) &&",
+        to: "&& !may_skip(identity, entity) &&",
+        caught_by: "-p identity --test it race::crowds::",
+    },
+    Mutation {
         name: "a replacement skips deleted members",
         file: "crates/identity/src/directory/provision.rs",
         from: "DELETED_MEMBERS_MAX: usize = 2_000",

@@ -40,12 +40,12 @@ use crate::{
             HEAD, MEMBERSHIP, MFA_OWNER, POLICY_VERSION, SESSIONS_REVOKED,
         },
     },
-    undelete::all_ids,
+    undelete::{all_ids, deletions_of_name},
 };
 
-/// The most deleted entities of one name that a call reaches.
+/// A call reaches at least so many deleted entities of one name.
 const NAMESAKES_MAX: usize = 16;
-/// The most members that a replacement removes, or adds, again. They must fit into its transaction.
+/// The most members that a replacement adds again. They must fit into its transaction.
 pub(crate) const MEMBERS_MAX: usize = 500;
 
 #[derive(Clone, Copy)]
@@ -84,6 +84,12 @@ pub(crate) fn reach_namesakes(
     reliance::add(writes, missed.writes.finish().into_iter().filter(|it| !lifts(it)).collect());
 }
 
+/// Returns true if a removal by name may skip this deleted entity, so that `reject` must not bring
+/// it back. Otherwise, each call of a job that reuses one name would visit all earlier entities.
+pub(crate) fn may_skip(identity: &Identity, entity: Entity) -> bool {
+    without_copying(|| deletions_of_name(identity, entity).nth(NAMESAKES_MAX).is_some())
+}
+
 /// Returns true if a slot is empty through a write that may be undone without this call.
 pub(crate) fn may_return(identity: &Identity, call: (&Caller, &str), key: &[u8]) -> bool {
     let sides = without_copying(|| identity.slot(key));
@@ -116,7 +122,7 @@ pub(crate) fn members(
             && !doubts.had_grant(identity.state(), key);
         counts.then_some(id)
     };
-    doubts.keys_of_removals(group).filter_map(member).take(MEMBERS_MAX).collect()
+    doubts.keys_of_removals(group).filter_map(member).collect()
 }
 
 impl<'a> Missed<'a> {
@@ -249,7 +255,10 @@ impl<'a> Missed<'a> {
         let may_return = |it: &Entity| may_return(self.identity, self.call(), &HEAD.key_array(*it));
         let mut seen = BTreeSet::new();
         let all = self.named(owner, Among::Deleted).filter(|it| seen.insert(it.id));
-        all.filter(may_return).take(NAMESAKES_MAX).collect()
+        let is_due = |(at, it): &(usize, Entity)| {
+            *at < NAMESAKES_MAX || matches!(owner, Owner::Id(_)) || !may_skip(self.identity, *it)
+        };
+        all.filter(may_return).enumerate().take_while(is_due).map(|(_, it)| it).collect()
     }
 
     /// Returns the entities with the name in a call.

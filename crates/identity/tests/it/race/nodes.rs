@@ -331,7 +331,7 @@ fn join([a, b, c]: &[Node; 3]) -> Identity {
     joined
 }
 
-fn heal(nodes: &mut [Node; 3]) {
+pub(super) fn heal(nodes: &mut [Node; 3]) {
     for (to, from) in [(0, 1), (0, 2), (1, 0), (2, 0)] {
         pull(nodes, to, from);
     }

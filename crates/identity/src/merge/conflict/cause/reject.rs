@@ -20,6 +20,7 @@ use crate::{
             consequences,
             ways::{self, Slot},
         },
+        missed::returning::may_skip,
         revocations::{self, access},
     },
     state::{
@@ -34,16 +35,30 @@ const STILL_DENIES: &str =
     "its deletion would lift a Deny that a valid call gave: resolve this conflict by itself";
 const REPLACED: &str = "a valid call restricted the newer entity of this name, and the older one \
     would return without that: resolve by itself whether the newer one exists";
+const OFTEN_DELETED: &str = "this name was deleted so often that a later revocation may have \
+    skipped this entity: keep its deletion, or resolve by itself whether it exists";
 
 /// Returns the value, or the obstacle.
 pub(super) fn value(identity: &Identity, key: &Key) -> Result<Option<Value>, &'static str> {
     let target = key.field.qualifier.parse().ok().filter(|_| field::rules(key.field.tag).is_link());
-    let mut entities =
-        target.into_iter().chain([key.id]).map(|id| Entity { account: key.account, id });
-    if revocations::is_enabled(identity) && entities.any(|it| loses_restriction(identity, it)) {
-        return Err(REPLACED);
+    let ids = target.into_iter().chain([key.id]).filter(|_| revocations::is_enabled(identity));
+    for entity in ids.map(|id| Entity { account: key.account, id }) {
+        if loses_restriction(identity, entity) {
+            return Err(REPLACED);
+        }
+        if is_deleted(identity, entity) && may_skip(identity, entity) && returns(identity, entity) {
+            return Err(OFTEN_DELETED);
+        }
     }
     narrowest(identity, key)
+}
+
+fn is_deleted(identity: &Identity, entity: Entity) -> bool {
+    identity.state().get(&HEAD.key_array(entity)).iter().all(|side| side.value.is_none())
+}
+
+fn returns(identity: &Identity, Entity { account, id }: Entity) -> bool {
+    matches!(narrowest(identity, &Key::new(account, id, HEAD.tag(), "")), Ok(Some(_)))
 }
 
 /// Returns true if an entity of this name would return in place of a more restricted one.
@@ -53,15 +68,9 @@ fn loses_restriction(identity: &Identity, entity @ Entity { account, id }: Entit
     };
     let name = NameKey::new(account, kind, &identity.face(entity).name);
     let all = identity.index().living(&name).map(|id| Entity { account, id });
-    let is_deleted = |it: &Entity| {
-        identity.state().get(&HEAD.key_array(*it)).iter().all(|side| side.value.is_none())
-    };
     let (old, new): (Vec<_>, Vec<_>) =
-        all.filter(|it| identity.may_exist(*it)).partition(is_deleted);
-    let returns = |it: &&Entity| {
-        matches!(narrowest(identity, &Key::new(account, it.id, HEAD.tag(), "")), Ok(Some(_)))
-    };
-    let mut old = old.iter().filter(returns);
+        all.filter(|it| identity.may_exist(*it)).partition(|it| is_deleted(identity, *it));
+    let mut old = old.iter().filter(|it| returns(identity, **it));
     !new.is_empty() && old.any(|old| new.iter().any(|new| is_restricted(identity, *new, *old)))
 }
 
