@@ -42,6 +42,8 @@ const PIECES_PER_NOTE: usize = 64;
 /// that it lacks is stable before it has, so that each snapshot would hold all that came meanwhile
 /// once more, and be outdated at once.
 const CATCHING_UP_TIMES: u64 = 16;
+/// Fewer unstable transactions add little to a snapshot.
+const UNSTABLE_MANY: u64 = 10_000;
 
 /// A store's newest snapshot, by its name, or why it is of no use.
 pub type Preloaded = Option<(SnapshotHash, Result<Loaded, SnapshotError>)>;
@@ -157,7 +159,9 @@ pub async fn take(
         let due = core.peek(|node| {
             let records = node.durable_lsn().saturating_sub(last);
             let catches_up = node.is_catching_up(core.now());
-            let grown = has_grown(config, (records, node.bytes_behind(last)), catches_up);
+            let growth = (records, node.bytes_behind(last));
+            let grown = has_grown(config, growth, catches_up)
+                && !waits_for_writer(config, growth, node.unstable());
             records > 0 && (bare || grown || node.joined_behind(last)) && !node.is_mending()
         });
         match due {
@@ -190,6 +194,18 @@ pub async fn take(
 fn has_grown(config: config::Snapshots, (records, bytes): (u64, u64), catches_up: bool) -> bool {
     let times = if catches_up { CATCHING_UP_TIMES } else { 1 };
     records / times >= config.every_records || bytes / times >= config.every_bytes
+}
+
+/// Returns true if most new records are unstable, as while a writer is offline. A snapshot would
+/// copy every transaction of the outage again, and the log must keep them for that writer anyway.
+fn waits_for_writer(
+    config: config::Snapshots,
+    (records, bytes): (u64, u64),
+    unstable: u64,
+) -> bool {
+    // The log reaches back to the oldest snapshot.
+    let has_room = bytes < config.log_bytes_max / SNAPSHOTS_KEPT as u64;
+    has_room && unstable >= UNSTABLE_MANY.max(records / 2)
 }
 
 /// Tells the node what is kept on the disk.
@@ -312,6 +328,17 @@ pub use self::Preloaded as Ahead;
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_outage_delays_a_snapshot_while_the_log_has_room() {
+        let waits = |records, mib: u64, unstable| {
+            waits_for_writer(config::Snapshots::default(), (records, mib << 20), unstable)
+        };
+        assert!(waits(100_000, 64, 100_000) && waits(400_000, 255, 900_000));
+        assert!(!waits(400_000, 256, 400_000), "the log would pass its limit");
+        assert!(!waits(100_000, 64, 30_000), "a busy cluster");
+        assert!(!waits(20, 0, 20), "a short outage");
+    }
 
     #[test]
     fn who_catches_up_takes_fewer_snapshots_and_not_none() {
