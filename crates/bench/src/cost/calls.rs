@@ -124,7 +124,8 @@ impl Call {
         let cpu_seconds = (cpu(cluster)? - before) / options.warm_up as f64;
 
         let callgrind = Callgrind::attach(cluster, measured).await?;
-        send(cluster, &mut connect(cluster).await?, warm_up).await?;
+        // After more calls, the node could compress a full audit file among the counted ones.
+        send(cluster, &mut connect(cluster).await?, warm_up.div_ceil(4)).await?;
         tokio::time::sleep(FIRST_USES_WITHIN).await;
         collected(cluster, measured).await?;
         callgrind.instrument().await?;
