@@ -37,7 +37,8 @@ def fill(engine: Engine, rows: int) -> None:
     ]
     with engine.connect().execution_options(isolation_level="AUTOCOMMIT") as connection:
         raw: Any = connection.connection.driver_connection
-        for table, values in ("notes (id, tenant, secret, public)", notes), ("shares", shares):
+        tables = "notes (id, tenant, secret, public)", "shares (note_id, grantee, level)"
+        for table, values in zip(tables, (notes, shares), strict=True):
             if engine.name == "sqlite":
                 Database("sqlite", raw).insert(table, values)
                 continue
