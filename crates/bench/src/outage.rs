@@ -1,6 +1,6 @@
 //! The rate of repeated calls at the beginning and at the end of a long outage of one writer.
 //!
-//! **Invariants.** Each command has its own cluster, which is warm before the writer stops. A user
+//! **Invariants.** Each round has its own cluster, which is warm before the writer stops. A user
 //! signs the calls, so each transaction has an authorization record.
 
 use std::{cell::RefCell, fmt, ops::Range, time::Instant};
@@ -23,6 +23,8 @@ const CLIENTS: usize = 64;
 const RUNNING: usize = 2;
 /// The calls of the warm-up, and of each of the two readings.
 const WINDOW: u64 = 4_000;
+/// A reading takes a third of a second, in which a machine's speed can vary by half.
+const ROUNDS: usize = 5;
 
 /// A name, and the action and parameters of a client's call with some number.
 type Repeated = (&'static str, fn(usize, u64) -> (&'static str, String));
@@ -49,9 +51,18 @@ pub(crate) struct OutageReport {
     rows: Vec<Row>,
 }
 
+/// The mean of all rounds.
 #[derive(Debug, Serialize)]
 struct Row {
     command: &'static str,
+    #[serde(flatten)]
+    mean: Round,
+    /// The last rate of each round, as a multiple of its first.
+    ratios: Vec<f64>,
+}
+
+#[derive(Debug, Serialize)]
+struct Round {
     first_per_second: f64,
     last_per_second: f64,
     /// The growth of the first writer's resident size, for each call.
@@ -63,15 +74,27 @@ struct Row {
 pub(crate) async fn run(setting: &Setting, calls: u64) -> Result<OutageReport, Error> {
     let (calls, mut rows) = (calls.max(2 * WINDOW), Vec::new());
     for command in COMMANDS.into_iter().filter(|(name, _)| setting.selects(name)) {
-        let mut cluster = setting.start(Shape { writers: RUNNING + 1, ..Shape::ONE }).await?;
-        let row = measure(&mut cluster, command, calls).await;
-        cluster.stop().await;
-        rows.push(row?);
+        let mut rounds = Vec::new();
+        for _ in 0..ROUNDS {
+            let mut cluster = setting.start(Shape { writers: RUNNING + 1, ..Shape::ONE }).await?;
+            let round = measure(&mut cluster, command, calls).await;
+            cluster.stop().await;
+            rounds.push(round?);
+        }
+        let mean = |of: fn(&Round) -> f64| rounds.iter().map(of).sum::<f64>() / ROUNDS as f64;
+        let mean = Round {
+            first_per_second: 1.0 / mean(|it| 1.0 / it.first_per_second),
+            last_per_second: 1.0 / mean(|it| 1.0 / it.last_per_second),
+            bytes_per_call: mean(|it| it.bytes_per_call),
+            catch_up_seconds: mean(|it| it.catch_up_seconds),
+        };
+        let ratios = rounds.iter().map(|it| it.last_per_second / it.first_per_second).collect();
+        rows.push(Row { command: command.0, mean, ratios });
     }
     Ok(OutageReport { calls, rows })
 }
 
-async fn measure(cluster: &mut Cluster, command: Repeated, calls: u64) -> Result<Row, Error> {
+async fn measure(cluster: &mut Cluster, command: Repeated, calls: u64) -> Result<Round, Error> {
     let mut clients = prepare(cluster).await?;
     send(&mut clients, command, 0..WINDOW).await?;
     cluster.idle().await?;
@@ -85,8 +108,7 @@ async fn measure(cluster: &mut Cluster, command: Repeated, calls: u64) -> Result
     cluster.start_node(RUNNING, &[QUOTAS])?;
     ops::ready(&cluster.nodes[RUNNING].ops()).await?;
     cluster.agree().await?;
-    Ok(Row {
-        command: command.0,
+    Ok(Round {
         first_per_second: rate(begin, ends[window - 1]),
         last_per_second: rate(ends[last - window], ends[last]),
         bytes_per_call,
@@ -138,11 +160,12 @@ impl fmt::Display for OutageReport {
         )?;
         let [first, last, ratio, bytes, time] =
             ["first", "last", "ratio", "bytes/call", "catch-up"];
-        writeln!(f, "{:<30}{first:>8}{last:>8}{ratio:>7}{bytes:>12}{time:>10}", "")?;
-        for row in rows {
-            let Row { command, first_per_second: first, last_per_second: last, .. } = row;
+        writeln!(f, "{:<30}{first:>8}{last:>8}{ratio:>7}{bytes:>12}{time:>10}  rounds", "")?;
+        for Row { command, mean, ratios } in rows {
+            let Round { first_per_second: first, last_per_second: last, .. } = mean;
             write!(f, "{command:<30}{first:>8.0}{last:>8.0}{:>7.2}", last / first)?;
-            writeln!(f, "{:>12.0}{:>8.1} s", row.bytes_per_call, row.catch_up_seconds)?;
+            write!(f, "{:>12.0}{:>8.1} s", mean.bytes_per_call, mean.catch_up_seconds)?;
+            writeln!(f, "  {ratios:.2?}")?;
         }
         Ok(())
     }
