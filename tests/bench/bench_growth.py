@@ -38,7 +38,8 @@ def signing_as(client: Any, key: dict[str, str]) -> Any:
 
 class Workload:
     def __init__(self, cluster: Cluster, writer: int) -> None:
-        self.iam, self.sts = cluster.iam(writer), cluster.sts(writer, prefix="~all")
+        self.iam, self.sts = cluster.iam(writer), cluster.sts(writer)
+        self.everywhere = cluster.iam(writer, prefix="~all")
         self.replica = cluster.iam(len(cluster.nodes))
 
     def run_round(self, name: str) -> None:
@@ -48,7 +49,7 @@ class Workload:
         trust = policy(Action="sts:AssumeRole", Principal={"AWS": user})
         role = iam.create_role(RoleName=name, AssumeRolePolicyDocument=trust)["Role"]["Arn"]
         large = policy(Sid=name.ljust(10_000, "x"), Action="iam:GetUser", Resource=user)
-        iam.put_role_policy(RoleName=name, PolicyName=name, PolicyDocument=large)
+        self.everywhere.put_role_policy(RoleName=name, PolicyName=name, PolicyDocument=large)
         session = signing_as(self.sts, key).assume_role(RoleArn=role, RoleSessionName=name)
         signing_as(self.replica, session["Credentials"]).get_user(UserName=name)
         iam.delete_role_policy(RoleName=name, PolicyName=name)
