@@ -99,8 +99,12 @@ impl<P> Replication<P> {
                 again_ms: now_ms.saturating_add(AGAIN_MS),
                 wait_ms: AGAIN_MS,
             });
+            // Its causes have their own gaps, and a new subscription would only bring copies.
             let has_delivered = self.early.get(&applied.inc(origin)).is_some();
-            if now_ms.saturating_sub(gap.since_ms) >= GAP_MS && !has_delivered {
+            if has_delivered {
+                continue;
+            }
+            if now_ms.saturating_sub(gap.since_ms) >= GAP_MS {
                 let until = now_ms.saturating_add(SUSPECT_MS);
                 self.gaps.suspect_until_ms.insert(origin, until);
             }

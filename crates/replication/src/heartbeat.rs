@@ -53,7 +53,6 @@ impl<P> Replication<P> {
         }
         let wants_more = wanted.iter().flatten().any(|node| !stream.wants(*node));
         stream.wanted = wanted;
-        stream.is_congested = stream.sender.window.is_slow();
         self.index.heard(peer, stream);
         let is_probed = echoes && std::mem::replace(&mut stream.probe_ms, probe_ms) < probe_ms;
         let is_echo = std::mem::replace(&mut stream.echo_ms, echo_ms) < echo_ms;
@@ -137,6 +136,8 @@ impl<P> Replication<P> {
                 if let Some(stream) = self.streams.get_mut(&peer) {
                     // Not before it is durable there: what waits for its disk is in its memory.
                     stream.sender.acknowledge(&progress, self.now_ms);
+                    stream.is_congested = stream.sender.window.is_slow(self.now_ms);
+                    self.index.update(peer, stream);
                 }
                 self.peer_went_back(peer, &progress);
             }

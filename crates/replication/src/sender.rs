@@ -74,7 +74,10 @@ impl Sender {
         if subscribe.generation <= known {
             return;
         }
-        self.window.restart(now_ms).for_each(|dot| crdt::advance(&mut subscribe.have, dot));
+        if !self.goes_on_with(&subscribe, log) {
+            self.window.restart(now_ms);
+        }
+        self.window.dots().for_each(|dot| crdt::advance(&mut subscribe.have, dot));
         self.cursor = log.rewind(&subscribe.have, &subscribe.exclude);
         if log.lacks_base(&subscribe.have, &subscribe.exclude) {
             self.cursor = 0;
@@ -83,9 +86,22 @@ impl Sender {
         self.wanted = Some(subscribe);
     }
 
-    /// Records the peer's own report.
+    /// Returns true if a subscription only changes the origins, and so asks for no second copy. It
+    /// must want no record that the cursor has passed, because the window may wait for that one.
+    fn goes_on_with(&self, subscribe: &Subscribe, log: &Log) -> bool {
+        let (mut have, exclude) = (subscribe.have.clone(), &subscribe.exclude);
+        self.window.dots().for_each(|dot| crdt::advance(&mut have, dot));
+        let next = log.next_wanted(log.rewind(&have, exclude), &have, exclude);
+        self.wanted.as_ref().is_some_and(|wanted| wanted.exclude != *exclude)
+            && next.is_none_or(|(lsn, _)| lsn >= self.cursor)
+    }
+
+    /// Records the peer's own report, and skips the records that other writers have delivered.
     pub(crate) fn acknowledge(&mut self, peer: &Progress, now_ms: u64) {
         self.durable.clone_from(&peer.durable);
+        if let Some(wanted) = &mut self.wanted {
+            join(&mut wanted.have, &peer.durable);
+        }
         self.window.acknowledge(peer, now_ms);
     }
 

@@ -43,7 +43,7 @@ pub(crate) struct Stream {
     pub(crate) is_slowed: bool,
     /// The pace of a large fleet, on a stream between a replica and a writer.
     pub(crate) pace_ms: u64,
-    /// Whether the link is so slow that every heartbeat has that pace.
+    /// Whether the link is so slow that every heartbeat has the pace of a quiet node.
     pub(crate) is_congested: bool,
     /// Whether the last heartbeat answered a probe.
     pub(crate) has_answered: bool,
@@ -380,17 +380,31 @@ impl<P> Replication<P> {
     /// Subscribes wherever the set of directly heard origins is another than before.
     pub(crate) fn resubscribe_where_changed(&mut self) {
         for peer in self.origins.clone() {
-            let exclude = self.exclusions(peer);
-            let changed =
-                self.streams.get(&peer).is_some_and(|stream| stream.exclude != Some(exclude));
-            if changed {
-                self.resubscribe(peer);
-            }
+            self.subscribe_if_changed(peer);
+        }
+    }
+
+    /// The writer goes on after the transactions that it has sent.
+    fn subscribe_if_changed(&mut self, peer: NodeId) {
+        let exclude = self.exclusions(peer);
+        if self.streams.get(&peer).is_some_and(|stream| stream.exclude != Some(exclude)) {
+            self.subscribe(peer);
         }
     }
 
     /// Subscribes again at a writer, which resends the transactions that this node lacks.
     pub(crate) fn resubscribe(&mut self, peer: NodeId) {
+        let is_open = self.is_open(peer);
+        let Some(stream) = self.streams.get_mut(&peer).filter(|_| is_open) else { return };
+        stream.dropped = false;
+        // Only a subscription with the same origins as the last one asks for second copies.
+        if stream.exclude.is_some() {
+            self.subscribe_if_changed(peer);
+        }
+        self.subscribe(peer);
+    }
+
+    fn subscribe(&mut self, peer: NodeId) {
         if !self.is_open(peer) || !self.roster.is_origin(peer) {
             return;
         }
@@ -398,7 +412,6 @@ impl<P> Replication<P> {
         let have = self.log.applied().clone();
         let Some(stream) = self.streams.get_mut(&peer) else { return };
         stream.generation += 1;
-        stream.dropped = false;
         stream.exclude = Some(exclude.clone());
         let generation = stream.generation;
         let newest_hash = self.log.hash(&have.dot(peer));

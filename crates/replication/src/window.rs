@@ -79,9 +79,13 @@ impl Window {
         bytes_max.min(self.limit / 4)
     }
 
-    /// Whether records wait for a link that is so slow that heartbeats would take much of it.
-    pub(crate) fn is_slow(&self) -> bool {
+    /// Whether records wait for a link that is so slow that heartbeats would take much of it. They
+    /// may also wait at the peer, for another writer's backlog on the same link.
+    pub(crate) fn is_slow(&self, now_ms: u64) -> bool {
+        let oldest_ms =
+            self.sent.get(self.arrived).map(|it| self.first_sent_ms.unwrap_or(it.at_ms));
         self.was_slow && !self.sent.is_empty()
+            || oldest_ms.is_some_and(|at_ms| now_ms.saturating_sub(at_ms) > 2 * QUEUE_MS)
     }
 
     pub(crate) fn push(&mut self, dot: Dot, bytes: usize, at_ms: u64) {
@@ -98,15 +102,18 @@ impl Window {
         }
     }
 
-    /// Starts again for a new subscription, and returns the records that need no second copy. On a
-    /// slow link, the peer asks again merely because they are still on their way.
-    pub(crate) fn restart(&mut self, now_ms: u64) -> impl Iterator<Item = Dot> {
+    /// Forgets the records that the peer asks for again, unless the link is so slow that they may
+    /// still be on their way.
+    pub(crate) fn restart(&mut self, now_ms: u64) {
         let oldest_ms = self.sent.front().map(|sent| sent.at_ms);
         let is_overdue = |at_ms: u64| now_ms.saturating_sub(at_ms) >= SILENCE_MS_MAX;
         if !self.was_slow || oldest_ms.is_some_and(is_overdue) {
             self.first_sent_ms = oldest_ms.and(self.first_sent_ms).or(oldest_ms);
             (self.sent, self.arrived, self.bytes, self.batches) = (VecDeque::new(), 0, 0, 0);
         }
+    }
+
+    pub(crate) fn dots(&self) -> impl Iterator<Item = Dot> {
         self.sent.iter().map(|sent| sent.dot)
     }
 

@@ -9,10 +9,11 @@ mod tests {
 
     use crdt::{Dot, NodeId, VersionVector};
     use replication::{
-        Effect, Frame, Item, Member, MemberState, Obstacle, Replication, Role, Roster,
+        Effect, Frame, Item, Member, MemberState, Obstacle, Replication, Role, Roster, Scope,
+        Stage, WaitRequest,
     };
 
-    /// The node behind the link. Writer 1 makes every write.
+    /// The node behind the link. Writer 1 makes its backlog.
     const FAR: u32 = 3;
     const STEP_MS: u64 = 10;
     const PAIRS: [(u32, u32); 3] = [(1, 2), (1, FAR), (2, FAR)];
@@ -38,8 +39,11 @@ mod tests {
         nodes: BTreeMap<u32, Replication<()>>,
         sessions: BTreeMap<(u32, u32), u64>,
         wires: BTreeMap<(u32, u32), VecDeque<Queued>>,
-        /// Each write's time and bytes, which begin with its sequence number.
-        writes: Vec<(u64, Arc<[u8]>)>,
+        /// The time of each write of writer 1.
+        writes: Vec<u64>,
+        logs: BTreeMap<u32, Vec<Arc<[u8]>>>,
+        /// The number of records that each writer has sent to the far node.
+        sent: BTreeMap<u32, usize>,
         closed: usize,
     }
 
@@ -93,6 +97,70 @@ mod tests {
         }
     }
 
+    /// The other writer's transactions wait for the backlog, so the far node acknowledges none.
+    #[test]
+    fn a_backlog_has_the_link_while_the_other_writer_is_busy_and_a_caller_waits() {
+        for kbit in [256, 512, 1_024] {
+            let mut site = Site::new();
+            site.link = Link::Cut;
+            site.write(kbit * 20 / 16, 2_000);
+            site.run(10_000);
+            (site.link, site.closed) = (Link::Narrow(kbit), 0);
+            let token = VersionVector::from_iter([Dot::new(NodeId(2), 1_000_000)]);
+            let (scope, stage) = (Scope::All, Stage::Visible);
+            let wait = WaitRequest { token, scope, stage, deadline_ms: 1_000_000 };
+            site.input(FAR, |it, now_ms| it.wait(now_ms, 1, wait));
+            let began_ms = site.now_ms;
+            while site.lag() > 0 && site.now_ms < began_ms + 30_000 {
+                site.write_at(2, 100);
+                site.run(STEP_MS);
+            }
+            assert_eq!((site.lag(), site.closed), (0, 0), "20 s of backlog at {kbit} kbit/s");
+        }
+    }
+
+    /// Each break changes the far node's subscription at writer 1 twice.
+    #[test]
+    fn a_stream_that_keeps_breaking_brings_no_copies_on_another() {
+        for kbit in [64, 256, 1_024] {
+            let mut site = Site::new();
+            site.link = Link::Cut;
+            site.write(kbit * 20 / 16, 2_000);
+            site.run(10_000);
+            (site.link, site.sent) = (Link::Narrow(kbit), BTreeMap::new());
+            for _ in 0..30 {
+                site.run(300);
+                site.close(2, FAR);
+            }
+            site.run(30_000);
+            assert_eq!(site.lag(), 0, "{kbit} kbit/s");
+            assert!(site.sent[&1] <= site.writes.len(), "{kbit} kbit/s: {:?}", site.sent);
+        }
+    }
+
+    #[test]
+    fn a_full_window_does_not_delay_the_relay_of_its_causes() {
+        let mut site = Site::new();
+        site.link = Link::Detour;
+        site.write(1, 100);
+        site.run(2 * STEP_MS);
+        (0..10).for_each(|_| site.write_at(2, 2_000));
+        site.run(500);
+        assert_eq!(site.lag(), 0);
+    }
+
+    #[test]
+    fn a_writer_skips_the_records_that_came_by_relay() {
+        let mut site = Site::new();
+        site.link = Link::Detour;
+        site.write(500, 2_000);
+        site.run(900);
+        assert_eq!(site.lag(), 0);
+        site.link = Link::Wide;
+        site.run(1_000);
+        assert!(site.sent[&1] < site.writes.len(), "{:?}", site.sent);
+    }
+
     #[test]
     fn a_writer_without_a_direct_link_has_its_age_by_relay() {
         let mut site = Site::new();
@@ -122,6 +190,8 @@ mod tests {
                 sessions: BTreeMap::new(),
                 wires: BTreeMap::new(),
                 writes: Vec::new(),
+                logs: BTreeMap::new(),
+                sent: BTreeMap::new(),
                 closed: 0,
             };
             site.run(1_000);
@@ -142,12 +212,20 @@ mod tests {
 
         fn write(&mut self, count: usize, length: usize) {
             for _ in 0..count {
-                let mut bytes = (self.writes.len() as u64 + 1).to_be_bytes().to_vec();
-                bytes.resize(length, 0);
-                let Item { dot, deps, bytes, .. } = item(bytes.into());
-                self.nodes.get_mut(&1).unwrap().append(dot, &deps, bytes.clone());
-                self.writes.push((self.now_ms, bytes));
+                self.write_at(1, length);
             }
+        }
+
+        /// The bytes begin with the writer's id, and with all that it has of writers 1 and 2.
+        fn write_at(&mut self, writer: u32, length: usize) {
+            let node = self.nodes.get_mut(&writer).unwrap();
+            let [one, two] = [1, 2].map(|origin| node.applied().get(&NodeId(origin)));
+            let mut bytes = [writer.into(), one, two].map(u64::to_be_bytes).concat();
+            bytes.resize(length, 0);
+            let Item { dot, deps, bytes, .. } = item(bytes.into());
+            node.append(dot, &deps, bytes.clone());
+            self.logs.entry(writer).or_default().push(bytes);
+            self.writes.extend((writer == 1).then_some(self.now_ms));
         }
 
         /// Also asserts that the far node never understates the age of a write that it lacks.
@@ -160,7 +238,7 @@ mod tests {
                     self.input(node, Replication::tick);
                 }
                 self.deliver();
-                if let Some((at_ms, _)) = self.writes.get(self.writes.len() - self.lag()) {
+                if let Some(at_ms) = self.writes.get(self.writes.len() - self.lag()) {
                     assert!(self.age_ms() >= self.now_ms - at_ms);
                 }
             }
@@ -180,6 +258,15 @@ mod tests {
                     self.input(other, |it, now_ms| it.peer_up(now_ms, NodeId(one), session));
                 }
             }
+        }
+
+        fn close(&mut self, one: u32, other: u32) {
+            let pair = (one.min(other), one.max(other));
+            let Some(session) = self.sessions.remove(&pair) else { return };
+            self.closed += 1;
+            self.wires.retain(|&(from, to), _| (from.min(to), from.max(to)) != pair);
+            self.input(one, |it, now_ms| it.peer_down(now_ms, NodeId(other), session));
+            self.input(other, |it, now_ms| it.peer_down(now_ms, NodeId(one), session));
         }
 
         fn deliver(&mut self) {
@@ -227,19 +314,21 @@ mod tests {
                 let pair = |peer: NodeId| (at.min(peer.0), at.max(peer.0));
                 if let Effect::Send { peer, frame, .. } = effect {
                     let data = if let Frame::Batch(it) = &frame { it.concat().len() } else { 0 };
+                    if let (Frame::Batch(batch), NodeId(FAR)) = (&frame, peer) {
+                        *self.sent.entry(at).or_default() += batch.len();
+                    }
                     if self.sessions.contains_key(&pair(peer)) {
                         self.wires.entry((at, peer.0)).or_default().push_back((frame, 250 + data));
                     }
-                } else if let Effect::CloseStream { peer, session, .. } = effect {
-                    self.closed += 1;
-                    self.sessions.remove(&pair(peer));
-                    self.wires.retain(|&(from, to), _| (from.min(to), from.max(to)) != pair(peer));
-                    self.input(peer.0, |it, now_ms| it.peer_down(now_ms, NodeId(at), session));
+                } else if let Effect::CloseStream { peer, .. } = effect {
+                    self.close(at, peer.0);
                 } else if let Effect::ReadLog { peer, session, from_lsn, max_bytes } = effect {
-                    let records = (1..).zip(self.writes.iter().map(|(_, bytes)| bytes.clone()));
+                    let records = (1..).zip(self.logs[&at].iter().cloned());
                     let records = records.skip(from_lsn as usize - 1).take(1 + max_bytes / 2_000);
                     let records = records.collect();
                     self.input(at, |it, now_ms| it.log_read(now_ms, peer, session, records));
+                } else if let Effect::Apply { item, .. } = effect {
+                    self.logs.entry(at).or_default().push(item.bytes);
                 }
             }
         }
@@ -248,9 +337,10 @@ mod tests {
     type Effects = Vec<Effect<()>>;
 
     fn item(bytes: Arc<[u8]>) -> Item<()> {
-        let seq = u64::from_be_bytes(*bytes.first_chunk().unwrap());
-        let deps: VersionVector = [Dot::new(NodeId(1), seq - 1)].into_iter().collect();
-        Item { dot: Dot::new(NodeId(1), seq), deps, bytes, payload: () }
+        let words = bytes.as_chunks().0.first_chunk().unwrap();
+        let [writer, one, two] = words.map(u64::from_be_bytes);
+        let deps = VersionVector::from_iter([Dot::new(NodeId(1), one), Dot::new(NodeId(2), two)]);
+        Item { dot: deps.inc(NodeId(writer as u32)), deps, bytes, payload: () }
     }
 
     fn decode(frame: Frame<Arc<[u8]>>) -> Frame<Item<()>> {

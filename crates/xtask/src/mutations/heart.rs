@@ -374,9 +374,23 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     Mutation {
         name: "one late origin makes all origins suspect",
         file: "crates/replication/src/gap.rs",
-        from: " && !has_delivered",
-        to: "",
+        from: "if has_delivered {",
+        to: "if has_delivered && false {",
         caught_by: "-p replication --test it gap::",
+    },
+    Mutation {
+        name: "each change of a subscription's origins sends the window again",
+        file: "crates/replication/src/sender.rs",
+        from: "if !self.goes_on_with(&subscribe, log) {",
+        to: "if !self.goes_on_with(&subscribe, log) || true {",
+        caught_by: "-p replication --test it links::",
+    },
+    Mutation {
+        name: "heartbeats crowd out another writer's backlog",
+        file: "crates/replication/src/window.rs",
+        from: "> 2 * QUEUE_MS",
+        to: "> 2_000 * QUEUE_MS",
+        caught_by: "-p replication --test it links::",
     },
     Mutation {
         name: "who has ceased to serve answers a call that came before",
