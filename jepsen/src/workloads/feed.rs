@@ -1,7 +1,7 @@
 //! Consumers of the change feed. Each follows the whole run with one chain of cursors, and asks a
 //! random node for every batch.
 //!
-//! After a `reset`, or when every node calls its cursor too old, a consumer lists the users again.
+//! After a `reset`, or when every writer refuses its cursor, a consumer lists the users again.
 
 use std::{collections::BTreeSet, time::Duration};
 
@@ -27,6 +27,8 @@ const CONSUMERS: [(&str, Duration); 2] =
 const LIMITS: [u32; 4] = [1, 10, 100, 1000];
 /// A paused node must not hold a consumer until the fault heals.
 const POLL_WITHIN: Duration = Duration::from_secs(5);
+/// After this refusal a consumer asks the next node without a pause, as the client libraries do.
+const EXPIRED: &str = "CursorExpired";
 
 pub(super) struct Consumer {
     name: &'static str,
@@ -37,8 +39,17 @@ pub(super) struct Consumer {
 #[derive(Default)]
 struct Position {
     cursor: Option<String>,
-    /// The nodes that called this cursor too old.
+    /// The nodes that refused this cursor as expired.
     expired_at: BTreeSet<Host>,
+}
+
+impl Position {
+    /// Returns the nodes to ask next, or none if the cursor is lost. After a refusal only writers
+    /// count: a replica that is cut off with a removed writer accepts a cursor with lost writes.
+    fn candidates(&self, hosts: Vec<Host>, mut writers: Vec<Host>) -> Vec<Host> {
+        writers.retain(|host| !self.expired_at.contains(host));
+        if self.expired_at.is_empty() { hosts } else { writers }
+    }
 }
 
 #[derive(Deserialize)]
@@ -71,8 +82,10 @@ impl Workloads<'_> {
         join_all(self.consumers.iter().map(async |consumer| {
             while !*self.stopped.borrow() {
                 let limit = LIMITS[fastrand::usize(..LIMITS.len())];
-                let _ = self.poll(Function::Poll, consumer, limit, 200).await;
-                sleep(consumer.pause).await;
+                let polled = self.poll(Function::Poll, consumer, limit, 200).await;
+                if !polled.is_err_and(|failure| failure.reason == EXPIRED) {
+                    sleep(consumer.pause).await;
+                }
             }
         }))
         .await;
@@ -99,9 +112,8 @@ impl Workloads<'_> {
         limit: u32,
         wait_ms: u32,
     ) -> Result<bool, Failure> {
-        let (mut position, mut untried) =
-            (consumer.position.lock().await, self.run.cluster.hosts());
-        untried.retain(|host| !position.expired_at.contains(host));
+        let (mut position, cluster) = (consumer.position.lock().await, &self.run.cluster);
+        let untried = position.candidates(cluster.hosts(), cluster.writers());
         let is_lost = untried.is_empty();
         let host = fastrand::choice(untried).unwrap_or_else(|| self.any_host());
         let perform = async |value: &mut Value| {
@@ -111,7 +123,7 @@ impl Workloads<'_> {
             parameters.extend(after.map(|cursor| ("after", cursor)));
             let Some(Batch { events, cursor }) = self.fetch(host, &parameters).await? else {
                 position.expired_at.insert(host);
-                return Err(Failure { status: Status::Fail, reason: "CursorExpired".to_owned() });
+                return Err(Failure { status: Status::Fail, reason: EXPIRED.to_owned() });
             };
             let reset = events.iter().rfind(|event| event.cause == "reset");
             if is_lost || reset.is_some() {
@@ -167,5 +179,23 @@ impl Change {
     fn key(&self) -> Option<String> {
         let (_, user) = self.arn.split_once(":user/").filter(|_| self.cause == "call")?;
         Some(format!("{}:{user}", self.action))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_cursor_is_lost_when_every_writer_refuses_it() {
+        let candidates = |expired_at: &[Host]| {
+            let position =
+                Position { cursor: None, expired_at: expired_at.iter().copied().collect() };
+            position.candidates(vec![1, 3, 4, 5], vec![1, 3])
+        };
+        assert_eq!(candidates(&[]), [1, 3, 4, 5]);
+        assert_eq!(candidates(&[4]), [1, 3]);
+        assert_eq!(candidates(&[3, 4]), [1]);
+        assert!(candidates(&[1, 3]).is_empty());
     }
 }
