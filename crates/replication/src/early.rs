@@ -78,12 +78,13 @@ impl<P> Early<P> {
         Some(item)
     }
 
-    /// Forgets those of origins that are not `kept`.
-    pub(crate) fn keep_of(&mut self, kept: impl Fn(NodeId) -> bool) {
+    /// Drops the transactions of origins that are not `kept`. Returns true if there were any.
+    pub(crate) fn keep_of(&mut self, kept: impl Fn(NodeId) -> bool) -> bool {
         let gone: Vec<_> = self.items.keys().filter(|(node, _)| !kept(*node)).copied().collect();
-        for key in gone {
-            self.remove(key);
+        for key in &gone {
+            self.remove(*key);
         }
+        !gone.is_empty()
     }
 
     /// All that the early ones are and depend on.

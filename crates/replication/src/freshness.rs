@@ -25,7 +25,7 @@ pub(crate) struct Freshness {
     /// The time of the newest probe; 0 for none.
     pub(crate) probe_ms: u64,
     /// The longest time between probes that the bound permits.
-    every_ms: Option<u64>,
+    pub(crate) every_ms: Option<u64>,
     pending: BTreeMap<NodeId, VecDeque<(Proof, VersionVector)>>,
     proven: BTreeMap<NodeId, Proof>,
     by_one: Option<Proof>,

@@ -68,6 +68,16 @@ impl<P> Replication<P> {
         reach
     }
 
+    /// Returns true if this node is far behind a writer, and keeps all that still comes from it.
+    fn sends_backlog(&self, writer: NodeId) -> bool {
+        let Some(link) = self.links.get(&writer) else { return false };
+        let is_recent = |at_ms: u64| self.now_ms.saturating_sub(at_ms) < BACKLOG_MS;
+        self.is_open(writer)
+            && self.level_ms(writer).or(link.talks_since_ms).is_some_and(|at_ms| !is_recent(at_ms))
+            && link.data_ms.is_some_and(is_recent)
+            && self.streams.get(&writer).is_some_and(|stream| !stream.dropped)
+    }
+
     pub(crate) fn check_gaps(&mut self) {
         let now_ms = self.now_ms;
         if now_ms.saturating_sub(self.gaps.checked_ms) < GAP_MS {
@@ -76,16 +86,9 @@ impl<P> Replication<P> {
         self.gaps.checked_ms = now_ms;
         let reach = self.within_reach();
         let (applied, durable) = (self.log.applied(), self.log.durable());
-        let is_recent = |at_ms: u64| now_ms.saturating_sub(at_ms) < BACKLOG_MS;
-        let sends_backlog = |node: &NodeId| {
-            self.is_open(*node)
-                && self.level_ms(*node).is_some_and(|at_ms| !is_recent(at_ms))
-                && self.links.get(node).and_then(|link| link.data_ms).is_some_and(is_recent)
-                && self.streams.get(node).is_some_and(|stream| !stream.dropped)
-        };
         let lacks = |node: &NodeId| {
             let have = applied.get(node);
-            have < reach.get(node) && have == durable.get(node) && !sends_backlog(node)
+            have < reach.get(node) && have == durable.get(node) && !self.sends_backlog(*node)
         };
         let lacking: Vec<NodeId> = reach.dots.keys().copied().filter(lacks).collect();
         self.gaps
@@ -117,7 +120,9 @@ impl<P> Replication<P> {
         self.gaps.suspect_until_ms.retain(|_, until| *until > now_ms);
         self.resubscribe_where_changed();
         if again {
-            for peer in self.streams.keys().copied().collect::<Vec<_>>() {
+            // A missing transaction has its turn in a backlog, and asking would only bring copies.
+            let asked = self.streams.keys().copied().filter(|peer| !self.sends_backlog(*peer));
+            for peer in asked.collect::<Vec<_>>() {
                 self.resubscribe(peer);
             }
         }

@@ -136,9 +136,8 @@ impl<P> Replication<P> {
                 if let Some(stream) = self.streams.get_mut(&peer) {
                     // Not before it is durable there: what waits for its disk is in its memory.
                     stream.sender.acknowledge(&progress, self.now_ms);
-                    stream.is_congested = stream.sender.window.is_slow(self.now_ms);
-                    self.index.update(peer, stream);
                 }
+                self.check_congestion(peer, &progress);
                 self.peer_went_back(peer, &progress);
             }
             if node != self.me && self.roster.members.contains_key(&node) {
@@ -164,6 +163,18 @@ impl<P> Replication<P> {
             }
         }
         changed
+    }
+
+    /// Slows the heartbeats to a peer behind a narrow link, so that its backlog gets the link.
+    fn check_congestion(&mut self, peer: NodeId, progress: &Progress) {
+        // A replica sends no records, so its window shows nothing.
+        let is_behind = self.is_replica(self.me) && self.has_backlog(progress);
+        // Probes must still leave often enough for this node's freshness bound.
+        let pause_ms = self.freshness.every_ms.unwrap_or(u64::MAX).min(HEARTBEAT_QUIET_MS);
+        let Some(stream) = self.streams.get_mut(&peer) else { return };
+        let is_congested = is_behind || stream.sender.window.is_slow(self.now_ms);
+        stream.pause_ms = is_congested.then_some(pause_ms);
+        self.index.update(peer, stream);
     }
 
     /// A peer that has less on its disk than it said before has lost data: it is believed, so that
@@ -234,9 +245,8 @@ impl<P> Replication<P> {
     }
 
     pub(crate) fn send_heartbeat(&mut self, peer: NodeId) {
-        let is_too_soon = |it: &crate::stream::Stream| {
-            it.is_congested && self.now_ms < it.beat_ms.saturating_add(HEARTBEAT_QUIET_MS)
-        };
+        let is_too_soon =
+            |it: &crate::stream::Stream| it.pause_ms.is_some() && self.now_ms < it.due_ms();
         if self.streams.get(&peer).is_some_and(is_too_soon) {
             return;
         }

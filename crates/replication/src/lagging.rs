@@ -4,7 +4,7 @@
 
 use crdt::{VersionVector, dominates};
 
-use crate::{NodeId, Replication};
+use crate::{NodeId, Progress, Replication};
 
 const LAGS_AFTER_MS: u64 = 5_000;
 
@@ -23,6 +23,13 @@ impl<P> Replication<P> {
         let nothing = VersionVector::new();
         let visible = self.progress.get(&node).map_or(&nothing, |progress| &progress.visible);
         node != self.me && !dominates(visible, &self.marks.older)
+    }
+
+    /// Like [`Self::lags`], but only a connected writer's transactions count. A peer may lack a
+    /// lost writer's last one for the whole outage.
+    pub(crate) fn has_backlog(&self, peer: &Progress) -> bool {
+        let lacks = |origin: &NodeId| peer.durable.get(origin) < self.marks.older.get(origin);
+        self.origins.iter().any(|origin| lacks(origin) && self.is_open(*origin))
     }
 
     pub(crate) fn renew_marks(&mut self) {

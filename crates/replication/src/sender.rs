@@ -74,26 +74,25 @@ impl Sender {
         if subscribe.generation <= known {
             return;
         }
-        if !self.goes_on_with(&subscribe, log) {
-            self.window.restart(now_ms);
+        // A subscription that changes the origins asks for no second copies.
+        let changed = self.wanted.take().filter(|last| last.exclude != subscribe.exclude);
+        let Subscribe { have, exclude, .. } = &mut subscribe;
+        match &changed {
+            Some(last) => join(have, &last.have),
+            None => self.window.restart(now_ms),
         }
-        self.window.dots().for_each(|dot| crdt::advance(&mut subscribe.have, dot));
-        self.cursor = log.rewind(&subscribe.have, &subscribe.exclude);
-        if log.lacks_base(&subscribe.have, &subscribe.exclude) {
+        self.window.dots().for_each(|dot| crdt::advance(have, dot));
+        let passed = std::mem::replace(&mut self.cursor, log.rewind(have, exclude));
+        let next = log.next_wanted(self.cursor, have, exclude);
+        if changed.is_some() && next.is_some_and(|(lsn, _)| lsn < passed) {
+            // The window's records may wait at the peer for that one, so they must not hold it up.
+            self.window.clear();
+        }
+        if log.lacks_base(have, exclude) {
             self.cursor = 0;
         }
         self.offered = None;
         self.wanted = Some(subscribe);
-    }
-
-    /// Returns true if a subscription only changes the origins, and so asks for no second copy. It
-    /// must want no record that the cursor has passed, because the window may wait for that one.
-    fn goes_on_with(&self, subscribe: &Subscribe, log: &Log) -> bool {
-        let (mut have, exclude) = (subscribe.have.clone(), &subscribe.exclude);
-        self.window.dots().for_each(|dot| crdt::advance(&mut have, dot));
-        let next = log.next_wanted(log.rewind(&have, exclude), &have, exclude);
-        self.wanted.as_ref().is_some_and(|wanted| wanted.exclude != *exclude)
-            && next.is_none_or(|(lsn, _)| lsn >= self.cursor)
     }
 
     /// Records the peer's own report, and skips the records that other writers have delivered.

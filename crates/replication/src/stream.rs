@@ -43,8 +43,8 @@ pub(crate) struct Stream {
     pub(crate) is_slowed: bool,
     /// The pace of a large fleet, on a stream between a replica and a writer.
     pub(crate) pace_ms: u64,
-    /// Whether the link is so slow that every heartbeat has the pace of a quiet node.
-    pub(crate) is_congested: bool,
+    /// The least time between any two heartbeats, while the link is congested.
+    pub(crate) pause_ms: Option<u64>,
     /// Whether the last heartbeat answered a probe.
     pub(crate) has_answered: bool,
     /// The time under which the index lists this stream's next heartbeat.
@@ -100,6 +100,9 @@ impl Stream {
 
     /// When a heartbeat is due.
     pub(crate) fn due_ms(&self) -> u64 {
+        if let Some(pause_ms) = self.pause_ms {
+            return self.beat_ms.saturating_add(pause_ms);
+        }
         let news_ms = if self.dirty { Some(self.beat_ms) } else { self.taken_in_ms };
         let coalesce_ms = if self.is_awaited {
             HEARTBEAT_AWAITED_MS
@@ -109,7 +112,6 @@ impl Stream {
         let idle_ms = if self.is_slowed { HEARTBEAT_QUIET_MS } else { HEARTBEAT_IDLE_MS };
         let idle_ms = idle_ms.max(self.pace_ms);
         let (since_ms, after) = match news_ms {
-            _ if self.is_congested => (self.beat_ms, HEARTBEAT_QUIET_MS),
             Some(news_ms) => (news_ms.max(self.beat_ms), coalesce_ms),
             // The peer's next probe comes after `idle_ms`, and the answer replaces this heartbeat.
             None if self.has_answered => (self.beat_ms, idle_ms + idle_ms / 10),
@@ -162,7 +164,7 @@ impl<P> Replication<P> {
             beat_ms: now_ms,
             is_slowed: self.is_in_fleet(peer),
             pace_ms: 0,
-            is_congested: false,
+            pause_ms: None,
             has_answered: false,
             indexed_ms: None,
             is_awaited: false,
@@ -430,9 +432,13 @@ impl<P> Replication<P> {
         for peer in gone.map(|(peer, _)| *peer).collect::<Vec<_>>() {
             self.close(peer, "the peer is not a member");
         }
-        // Of a removed node nothing comes any more but what a member has applied.
+        // A removed node's transaction counts only if a member has applied it, and sends it again.
         let roster = &self.roster;
-        self.early.keep_of(|origin| !roster.members.contains_key(&origin) || roster.has(origin));
+        if self.early.keep_of(|origin| !roster.members.contains_key(&origin) || roster.has(origin))
+        {
+            let writers = self.streams.iter_mut().filter(|(peer, _)| roster.is_origin(**peer));
+            writers.for_each(|(_, stream)| stream.dropped = true);
+        }
         // Before anything of a new member is relayed, the peer learns that this node's roster is
         // newer.
         for peer in told.iter().copied() {

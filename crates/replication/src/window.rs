@@ -105,12 +105,17 @@ impl Window {
     /// Forgets the records that the peer asks for again, unless the link is so slow that they may
     /// still be on their way.
     pub(crate) fn restart(&mut self, now_ms: u64) {
-        let oldest_ms = self.sent.front().map(|sent| sent.at_ms);
-        let is_overdue = |at_ms: u64| now_ms.saturating_sub(at_ms) >= SILENCE_MS_MAX;
-        if !self.was_slow || oldest_ms.is_some_and(is_overdue) {
-            self.first_sent_ms = oldest_ms.and(self.first_sent_ms).or(oldest_ms);
-            (self.sent, self.arrived, self.bytes, self.batches) = (VecDeque::new(), 0, 0, 0);
+        let is_overdue = |sent: &Sent| now_ms.saturating_sub(sent.at_ms) >= SILENCE_MS_MAX;
+        if !self.was_slow || self.sent.front().is_some_and(is_overdue) {
+            self.clear();
         }
+    }
+
+    /// Forgets the records, but not the time since which the peer has acknowledged none.
+    pub(crate) fn clear(&mut self) {
+        let oldest_ms = self.sent.front().map(|sent| sent.at_ms);
+        self.first_sent_ms = oldest_ms.and(self.first_sent_ms).or(oldest_ms);
+        (self.sent, self.arrived, self.bytes, self.batches) = (VecDeque::new(), 0, 0, 0);
     }
 
     pub(crate) fn dots(&self) -> impl Iterator<Item = Dot> {

@@ -3,14 +3,14 @@
 #[cfg(test)]
 mod tests {
     use std::{
-        collections::{BTreeMap, VecDeque},
+        collections::{BTreeMap, BTreeSet, VecDeque},
         sync::Arc,
     };
 
     use crdt::{Dot, NodeId, VersionVector};
     use replication::{
         Effect, Frame, Item, Member, MemberState, Obstacle, Replication, Role, Roster, Scope,
-        Stage, WaitRequest,
+        Stage, WaitRequest, Witnesses,
     };
 
     /// The node behind the link. Writer 1 makes its backlog.
@@ -42,8 +42,10 @@ mod tests {
         /// The time of each write of writer 1.
         writes: Vec<u64>,
         logs: BTreeMap<u32, Vec<Arc<[u8]>>>,
-        /// The number of records that each writer has sent to the far node.
-        sent: BTreeMap<u32, usize>,
+        /// The records that each writer has sent to the far node.
+        sent: BTreeMap<u32, Vec<Arc<[u8]>>>,
+        /// Two nodes that cannot reach each other, whichever the link is.
+        apart: Option<(u32, u32)>,
         closed: usize,
     }
 
@@ -106,16 +108,64 @@ mod tests {
             site.write(kbit * 20 / 16, 2_000);
             site.run(10_000);
             (site.link, site.closed) = (Link::Narrow(kbit), 0);
-            let token = VersionVector::from_iter([Dot::new(NodeId(2), 1_000_000)]);
-            let (scope, stage) = (Scope::All, Stage::Visible);
-            let wait = WaitRequest { token, scope, stage, deadline_ms: 1_000_000 };
-            site.input(FAR, |it, now_ms| it.wait(now_ms, 1, wait));
+            site.wait_at_far_node();
             let began_ms = site.now_ms;
             while site.lag() > 0 && site.now_ms < began_ms + 30_000 {
                 site.write_at(2, 100);
                 site.run(STEP_MS);
             }
             assert_eq!((site.lag(), site.closed), (0, 0), "20 s of backlog at {kbit} kbit/s");
+        }
+    }
+
+    /// The replica sends no records, so only the far writer's lag shows that the link is slow.
+    #[test]
+    fn a_backlog_has_the_link_while_a_replica_has_news_and_a_caller_waits() {
+        for kbit in [256, 512] {
+            let mut site = Site::with_second(Role::Replica);
+            site.link = Link::Cut;
+            site.write(kbit * 20 / 16, 2_000);
+            site.run(10_000);
+            site.link = Link::Narrow(kbit);
+            site.wait_at_far_node();
+            for _ in 0..30_000 / STEP_MS {
+                site.write(1, 32);
+                site.run(STEP_MS);
+            }
+            assert!(site.lag() < 3_000, "20 s of backlog at {kbit} kbit/s");
+        }
+    }
+
+    #[test]
+    fn a_replica_stays_fresh_by_a_writer_that_lags() {
+        let mut site = Site::with_second(Role::Replica);
+        site.nodes.get_mut(&2).unwrap().set_freshness_bound(Some(400));
+        site.link = Link::Detour;
+        site.write(1, 100);
+        site.run(11_000);
+        for _ in 0..200 {
+            site.run(STEP_MS);
+            let proof = site.nodes[&2].proof_by(Witnesses::Majority).unwrap();
+            assert!(site.now_ms - proof.at_ms < 400);
+        }
+    }
+
+    /// The far writer will lack that record for the whole outage, however wide its link is.
+    #[test]
+    fn a_lost_writers_last_record_does_not_slow_a_replicas_reports() {
+        let mut site = Site::with_second(Role::Replica);
+        site.link = Link::Detour;
+        site.write(1, 100);
+        site.run(100);
+        site.apart = Some((1, 2));
+        site.run(11_000);
+        for written in 1..10 {
+            site.write_at(FAR, 100);
+            site.run(100);
+            assert_eq!(
+                site.nodes[&FAR].peer_status(NodeId(2)).progress.durable.get(&NodeId(FAR)),
+                written
+            );
         }
     }
 
@@ -134,7 +184,32 @@ mod tests {
             }
             site.run(30_000);
             assert_eq!(site.lag(), 0, "{kbit} kbit/s");
-            assert!(site.sent[&1] <= site.writes.len(), "{kbit} kbit/s: {:?}", site.sent);
+            assert_eq!(site.copies(), 0, "{kbit} kbit/s");
+        }
+    }
+
+    /// Writer 1's window waits at the far node, which then asks writer 1 for the causes.
+    #[test]
+    fn a_relay_of_causes_brings_no_copies_of_their_effects() {
+        for kbit in [64, 256, 1_024] {
+            let mut site = Site::with_mixed_backlog(kbit, 2);
+            for _ in 0..20 {
+                site.run(1_500);
+                site.close(2, FAR);
+            }
+            site.run(20_000);
+            assert_eq!((site.lag(), site.copies()), (0, 0), "{kbit} kbit/s");
+        }
+    }
+
+    /// Writer 2 stands still at the far node, because its next record is behind writer 1's.
+    #[test]
+    fn a_relayed_origin_waits_for_its_turn_in_a_backlog() {
+        for kbit in [64, 256, 1_024] {
+            let mut site = Site::with_mixed_backlog(kbit, kbit / 4);
+            site.apart = Some((2, FAR));
+            site.run(30_000);
+            assert_eq!((site.lag(), site.copies()), (0, 0), "{kbit} kbit/s");
         }
     }
 
@@ -158,7 +233,7 @@ mod tests {
         assert_eq!(site.lag(), 0);
         site.link = Link::Wide;
         site.run(1_000);
-        assert!(site.sent[&1] < site.writes.len(), "{:?}", site.sent);
+        assert!(site.sent[&1].len() < site.writes.len());
     }
 
     #[test]
@@ -174,10 +249,15 @@ mod tests {
 
     impl Site {
         fn new() -> Self {
-            let member =
-                Member { role: Role::Writer, state: MemberState::Active, region: String::new() };
-            let members: BTreeMap<_, _> =
-                (1..=FAR).map(|it| (NodeId(it), member.clone())).collect();
+            Self::with_second(Role::Writer)
+        }
+
+        /// Node 2 has this role, and the others are writers.
+        fn with_second(role: Role) -> Self {
+            let member = |role| Member { role, state: MemberState::Active, region: String::new() };
+            let members = BTreeMap::from_iter(
+                (1..).map(NodeId).zip([Role::Writer, role, Role::Writer].map(member)),
+            );
             let node = |id| {
                 let mut node = Replication::new(NodeId(id), "c".into());
                 node.set_roster(0, Roster { epoch: 1, members: members.clone() });
@@ -192,10 +272,40 @@ mod tests {
                 writes: Vec::new(),
                 logs: BTreeMap::new(),
                 sent: BTreeMap::new(),
+                apart: None,
                 closed: 0,
             };
             site.run(1_000);
             site
+        }
+
+        /// Returns a narrow link with a backlog of 20 seconds. After each `run` of writer 1's
+        /// records comes one of writer 2, and each depends on all before it.
+        fn with_mixed_backlog(kbit: usize, run: usize) -> Self {
+            let mut site = Self::new();
+            site.link = Link::Cut;
+            for _ in 0..kbit * 20 / 16 / run {
+                site.write(run, 2_000);
+                site.run(200);
+                site.write_at(2, 100);
+                site.run(2 * STEP_MS);
+            }
+            site.run(10_000);
+            (site.link, site.sent) = (Link::Narrow(kbit), BTreeMap::new());
+            site
+        }
+
+        /// Returns the number of records that writer 1 has sent again.
+        fn copies(&self) -> usize {
+            self.sent[&1].len() - BTreeSet::from_iter(&self.sent[&1]).len()
+        }
+
+        /// Starts a wait that does not end.
+        fn wait_at_far_node(&mut self) {
+            let token = VersionVector::from_iter([Dot::new(NodeId(1), 1_000_000)]);
+            let (scope, stage) = (Scope::All, Stage::Visible);
+            let wait = WaitRequest { token, scope, stage, deadline_ms: 1_000_000 };
+            self.input(FAR, |it, now_ms| it.wait(now_ms, 1, wait));
         }
 
         fn lag(&self) -> usize {
@@ -216,11 +326,11 @@ mod tests {
             }
         }
 
-        /// The bytes begin with the writer's id, and with all that it has of writers 1 and 2.
+        /// The bytes begin with the writer's id, and with all that it has of each writer.
         fn write_at(&mut self, writer: u32, length: usize) {
             let node = self.nodes.get_mut(&writer).unwrap();
-            let [one, two] = [1, 2].map(|origin| node.applied().get(&NodeId(origin)));
-            let mut bytes = [writer.into(), one, two].map(u64::to_be_bytes).concat();
+            let [one, two, far] = [1, 2, FAR].map(|origin| node.applied().get(&NodeId(origin)));
+            let mut bytes = [writer.into(), one, two, far].map(u64::to_be_bytes).concat();
             bytes.resize(length, 0);
             let Item { dot, deps, bytes, .. } = item(bytes.into());
             node.append(dot, &deps, bytes.clone());
@@ -247,6 +357,7 @@ mod tests {
         fn is_cut(&self, (one, other): (u32, u32)) -> bool {
             let (low, high) = (one.min(other), one.max(other));
             high == FAR && (self.link == Link::Cut || self.link == Link::Detour && low == 1)
+                || self.apart == Some((low, high))
         }
 
         fn connect(&mut self) {
@@ -315,7 +426,7 @@ mod tests {
                 if let Effect::Send { peer, frame, .. } = effect {
                     let data = if let Frame::Batch(it) = &frame { it.concat().len() } else { 0 };
                     if let (Frame::Batch(batch), NodeId(FAR)) = (&frame, peer) {
-                        *self.sent.entry(at).or_default() += batch.len();
+                        self.sent.entry(at).or_default().extend_from_slice(batch);
                     }
                     if self.sessions.contains_key(&pair(peer)) {
                         self.wires.entry((at, peer.0)).or_default().push_back((frame, 250 + data));
@@ -338,8 +449,9 @@ mod tests {
 
     fn item(bytes: Arc<[u8]>) -> Item<()> {
         let words = bytes.as_chunks().0.first_chunk().unwrap();
-        let [writer, one, two] = words.map(u64::from_be_bytes);
-        let deps = VersionVector::from_iter([Dot::new(NodeId(1), one), Dot::new(NodeId(2), two)]);
+        let [writer, counts @ ..]: [u64; 4] = words.map(u64::from_be_bytes);
+        let deps = (1..).zip(counts).map(|(origin, count)| Dot::new(NodeId(origin), count));
+        let deps = VersionVector::from_iter(deps);
         Item { dot: deps.inc(NodeId(writer as u32)), deps, bytes, payload: () }
     }
 

@@ -381,8 +381,15 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     Mutation {
         name: "each change of a subscription's origins sends the window again",
         file: "crates/replication/src/sender.rs",
-        from: "if !self.goes_on_with(&subscribe, log) {",
-        to: "if !self.goes_on_with(&subscribe, log) || true {",
+        from: "|last| last.exclude != subscribe.exclude",
+        to: "|last| last.exclude != subscribe.exclude && false",
+        caught_by: "-p replication --test it links::",
+    },
+    Mutation {
+        name: "a replica's heartbeats crowd out a writer's backlog",
+        file: "crates/replication/src/heartbeat.rs",
+        from: "&& self.has_backlog(progress)",
+        to: "&& self.has_backlog(progress) && false",
         caught_by: "-p replication --test it links::",
     },
     Mutation {
