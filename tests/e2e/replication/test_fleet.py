@@ -73,19 +73,24 @@ def test_a_replica_gets_nothing_for_the_changes_of_other_replicas(servers):
     writer.start().ready().create_account()
     writer.writ("profile", "set", "production", "--lease", "1s")
     first = join(writer).ready()
-    until(lambda: metric_at(writer.ops, "writ_transactions_unstable") == 0, "the last barrier")
-    writer.writ("wait", "--stage=stable")
-    applied = metric_at(first.ops, "writ_raft_applied_index")
 
-    servers.add("--role=replica", "--cluster-leave-on-stop", *flags).start().ready().stop()
+    def views_during_churn():
+        """Returns nothing if a write intervened, because every replica gets its barrier."""
+        last = metric_at(writer.ops, "writ_log_last")
+        until(lambda: metric_at(writer.ops, "writ_transactions_unstable") == 0, "the last barrier")
+        writer.writ("wait", "--stage=stable")
+        before = metric_at(first.ops, "writ_raft_applied_index")
+        servers.add("--role=replica", "--cluster-leave-on-stop", *flags).start().ready().stop()
+        # The wait needs the first replica's report under the new membership, and its lease.
+        assert writer.writ("wait").startswith("propagated\n")
+        after = metric_at(first.ready().ops, "writ_raft_applied_index")
+        return metric_at(writer.ops, "writ_log_last") == last and (before, after)
+
     join(writer).ready()
-
-    # The wait needs the first replica's report under the new membership, and its lease.
-    assert writer.writ("wait").startswith("propagated\n")
-    first.ready()
-    assert metric_at(first.ops, "writ_raft_applied_index") == applied
+    before, after = until(views_during_churn, "a join and a departure without a write")
+    assert after == before
     assert metric_at(writer.ops, "writ_replicas") == 2
-    assert 'peer="3"' not in writer.metrics()
+    assert 'peer="4"' not in writer.metrics()
 
 
 def test_collection_goes_on_without_a_replica_and_it_returns_without_the_item(servers, writer):
