@@ -134,6 +134,7 @@ impl Batch<'_> {
 
     /// Writes one side of the combined profile again, so that a concurrent write of level 3 shows
     /// as a conflict. That also ends a conflict whose sides differ only in `written` identifiers.
+    /// The side may hold another identifier, so the call depends on that one's unstable writers.
     fn reassert_combined(&mut self, entity: Entity, written: &[Identifier]) {
         let (identity, Entity { account, id }) = (self.identity, entity);
         let (key, combined) = (DIRECTORY_PROFILE.key(account, id), combined(identity, entity));
@@ -145,6 +146,10 @@ impl Batch<'_> {
         {
             let value = ranked(identity, &key).first().and_then(|side| side.value.clone());
             self.writes.put_bytes(&Key::new(account, id, DIRECTORY_PROFILE.tag(), ""), value);
+            let copies = Identifier::ALL.iter().any(|it| !written.contains(it));
+            if copies && identity.doubts().was_released(id, IDENTIFIERS) {
+                declare(identity, &mut self.writes, id, Fact::Follows(IDENTIFIERS));
+            }
         }
     }
 
