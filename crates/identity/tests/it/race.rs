@@ -329,21 +329,27 @@ fn known() -> impl Iterator<Item = Plan> {
     })
 }
 
+/// Returns the seeds of a sweep that runs one history for each `share` of `WRIT_RACES`.
+fn seeds(share: u64, least: u64) -> Range<u64> {
+    let asked = std::env::var("WRIT_RACES").map_or(0, |text| text.parse::<u64>().unwrap());
+    0..(asked / share).max(least)
+}
+
+/// Goes on after a failure, so that a known fault does not hide another.
+fn assert_none_widens(world: &World, plans: impl Iterator<Item = Plan>) {
+    let failed = plans.filter(|plan| run(world, plan).0.widened > 0).take(FAILURES_MAX);
+    let failures: Vec<_> = failed.map(|plan| failure(world, &plan)).collect();
+    assert!(failures.is_empty(), "{}", failures.join("\n"));
+}
+
 #[test]
 fn no_race_with_the_end_of_a_console_session_widens() {
-    let world = World::new();
-    for plan in (0..200).map(Plan::with_console) {
-        assert!(run(&world, &plan).0.widened == 0, "{}", failure(&world, &plan));
-    }
+    assert_none_widens(&World::new(), (0..200).map(Plan::with_console));
 }
 
 #[test]
 fn no_race_with_the_disabling_of_a_user_widens() {
-    let world = World::new();
-    let asked = std::env::var("WRIT_RACES").map_or(0, |text| text.parse::<u64>().unwrap());
-    for plan in (0..(asked / 10).max(300)).map(Plan::with_disabled_users) {
-        assert!(run(&world, &plan).0.widened == 0, "{}", failure(&world, &plan));
-    }
+    assert_none_widens(&World::new(), seeds(10, 300).map(Plan::with_disabled_users));
 }
 
 #[test]
@@ -361,27 +367,23 @@ fn histories_that_once_widened_do_not() {
 
 #[test]
 fn no_race_during_the_rise_of_the_level_widens() {
-    let world = World::new();
-    let asked = std::env::var("WRIT_RACES").map_or(0, |text| text.parse::<u64>().unwrap());
-    for seed in 0..(asked / 20).max(200) {
-        for level in [3, 4] {
+    let plans = seeds(20, 200).flat_map(|seed| {
+        [3, 4].map(|level| {
             let mut plan = Plan::random(!seed);
             plan.setup.push(format!("{LAGGING}{level} {}", ["a", "ab"][seed as usize % 2]));
-            assert!(run(&world, &plan).0.widened == 0, "{}", failure(&world, &plan));
-        }
-    }
+            plan
+        })
+    });
+    assert_none_widens(&World::new(), plans);
 }
 
 #[test]
 fn no_race_with_brief_issues_widens() {
     let mut world = World::new();
     world.base.set_backlog_max(0);
-    let asked = std::env::var("WRIT_RACES").map_or(0, |text| text.parse::<u64>().unwrap());
     let themes = ["sessions", "federation", "subjects", "console", "granted-sessions"];
-    for (seed, theme) in (0..(asked / 10).max(100)).zip(themes.into_iter().cycle()) {
-        let (_, plan) = plan_of(seed, Some(theme));
-        assert!(run(&world, &plan).0.widened == 0, "{}", failure(&world, &plan));
-    }
+    let seeds = seeds(10, 100).zip(themes.into_iter().cycle());
+    assert_none_widens(&world, seeds.map(|(seed, theme)| plan_of(seed, Some(theme)).1));
 }
 
 fn at_level_3(mut plan: Plan, nodes: &str) -> Plan {
