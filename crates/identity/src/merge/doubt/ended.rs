@@ -1,7 +1,7 @@
 //! Tells whether the credential of a missed removal had ended before its item was given.
 //!
-//! **Invariants.** The answer is true only if no order lets the removal follow the item. A change
-//! here is a new merge rule.
+//! **Invariants.** The answer depends only on the calls that precede the removal or the item. It
+//! ignores a later call that enables the credential again. A change here is a new merge rule.
 
 use crdt::{Cause as _, Sibling};
 use model::{KeyRef, UniqueId};
