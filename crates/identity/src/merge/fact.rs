@@ -147,7 +147,7 @@ facts! {
     Restates = "restates";
     /// Sent its values of one field itself. From level 5.
     Sends(tag: u16) = "sends";
-    /// Misses no item that was given after the end of the call's credential. From level 5.
+    /// Misses an item exactly if some order allows the call after the item's giver. From level 5.
     WhileValid = "while valid";
     /// Issues a session, and writes nothing else.
     BriefIssue = "brief issue";

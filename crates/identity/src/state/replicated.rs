@@ -246,11 +246,11 @@ impl Identity {
             return None;
         }
         let (mut renamed, doubted) = (Renamed::default(), DoubtedParts::of(self));
+        let stable = &self.doubts.hold_back(&barrier.stable);
         if revocations::is_enabled(self) {
-            self.doubts.save_authorized(&self.state, &self.index, &barrier.stable);
+            self.doubts.save_authorized(&self.state, &self.index, stable);
         }
-        let barrier =
-            &Barrier { stable: self.doubts.stabilize(&barrier.stable), ..barrier.clone() };
+        let barrier = &Barrier { stable: self.doubts.stabilize(stable), ..barrier.clone() };
         let stale = self.doubts.settle(&self.state, &barrier.stable);
         self.leave_out(&stale, &mut renamed);
         self.view_again(stale, &mut renamed);

@@ -1,9 +1,10 @@
 //! The specification of doubt: a function from a set of transactions to the doubted writes.
 //!
 //! Start at [`Model::doubts`]. `markers.rs` says which markers a transaction needs and changes, and
-//! `recheck.rs` evaluates its authorization record. The model has no index, garbage collection or
-//! snapshot. It shares only encodings and policy evaluation with the product, and not its table of
-//! fields. `compare.rs` loads a history, and checks a node against the model.
+//! `recheck.rs` evaluates its authorization record, as `removals.rs` does for a missed removal. The
+//! model has no index, garbage collection or snapshot. It shares only encodings and policy
+//! evaluation with the product, and not its table of fields. `compare.rs` loads a history, and
+//! checks a node against the model.
 
 mod compare;
 #[path = "../../src/merge/fact.rs"]
@@ -13,6 +14,7 @@ mod fact;
 mod marker;
 mod markers;
 mod recheck;
+mod removals;
 mod stored_forms;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -69,7 +71,7 @@ impl Model {
                 takes(other, tx)
                     || replaces(other, tx)
                     || replaces(tx, other)
-                    || self.missed(other, tx).contains(&None)
+                    || self.missed(by, other, tx).contains(&None)
             };
             // A node that already knew of a doubt did not rely on the doubted transaction.
             let passes_on = |earlier: &Tx| {
@@ -101,7 +103,7 @@ impl Model {
 
     /// The same for one write. An unchanged value counts as a copy, and shares the original's doubt.
     fn doubts_write(&self, by: Set, tx: &Tx, key: &Key) -> bool {
-        let removes = |other: &Tx| self.missed(other, tx).contains(&Some(key.clone()));
+        let removes = |other: &Tx| self.missed(0, other, tx).contains(&Some(key.clone()));
         let is_doubted_original = |old: &Tx| {
             old.writes[key] == tx.writes[key]
                 && self.doubts_write(by, old, key)
@@ -129,25 +131,24 @@ impl Model {
     /// Returns the rivals of `tx` in a set. A rival doubts only the calls that relied on `tx`.
     fn rivals(&self, among: Set, tx: &Tx) -> Set {
         let is_rival = |other: &&Tx| {
-            markers::collide(tx, other) || self.missed(other, tx).iter().any(Option::is_some)
+            markers::collide(tx, other) || self.missed(0, other, tx).iter().any(Option::is_some)
         };
         self.each(among & tx.concurrent).filter(is_rival).map(|other| other.bit).sum()
     }
 
     /// Returns the slots that a missed removal would have emptied, had it come after `giver`.
-    /// `None` stands for the whole transaction.
-    fn missed(&self, removal: &Tx, giver: &Tx) -> Vec<Option<Key>> {
+    /// `None` stands for the whole transaction, which is doubted if the removal needs any of `by`.
+    fn missed(&self, by: Set, removal: &Tx, giver: &Tx) -> Vec<Option<Key>> {
         let reached = |(owner, fact): (&Key, _)| {
             let Fact::UnlessMissed(item) = fact else { return None };
             let words = Vec::from_iter(item.splitn(4, ' '));
-            if !removal.declares(Fact::Misses(words[0]))
-                || recheck::refuses_after(self, giver, removal, owner)
-            {
+            let counts = |by| removals::may_follow(self, by, (removal, giver), owner);
+            if !removal.declares(Fact::Misses(words[0])) || !counts(by) {
                 return None;
             }
             let [_, id, tag, qualifier] = words[..] else { return Some(None) };
             let slot = Key::new(owner.account, id.parse().ok()?, tag.parse().ok()?, qualifier);
-            (!removal.declares(Fact::Spares(slot.id))).then_some(Some(slot))
+            (!removal.declares(Fact::Spares(slot.id))).then(|| Some(slot).filter(|_| counts(0)))
         };
         giver.facts().filter_map(reached).collect()
     }

@@ -49,6 +49,7 @@ mod pairs;
 pub(crate) mod plan;
 mod reencryption;
 mod replay;
+mod restored;
 mod revocations;
 mod rules;
 mod self_service;
@@ -407,7 +408,7 @@ fn policies_that_were_prepared_decide_as_the_state_does_while_they_stand() {
 #[test]
 fn whoever_crashed_answers_as_if_nobody_had_forgotten_anything() {
     let world = World::new();
-    let random = (0..HISTORIES / 10).map(Plan::random);
+    let random = (0..HISTORIES / 10).map(Plan::random).chain(seeds(100, 50).map(restored::plan));
     let (mut histories, mut forgotten) = (0, 0);
     for (seed, plan) in (0..).zip(random.chain(known())) {
         let mut rng = Rng(seed);

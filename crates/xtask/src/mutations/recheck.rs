@@ -72,7 +72,7 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     Mutation {
         name: "recheck: a missed removal doubts nothing",
         file: "crates/identity/src/merge/doubt/missed.rs",
-        from: "self.doubt(giver, &cause, stale);",
+        from: "self.doubt(giver, cause, stale);",
         to: "",
         caught_by: "-p identity --test it missed::",
     },

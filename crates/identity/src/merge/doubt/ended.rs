@@ -1,48 +1,53 @@
-//! Tells whether the credential of a missed removal had ended before its item was given.
+//! Tells whether the credential of a missed removal may work after its item was given.
 //!
-//! **Invariants.** The answer depends only on the calls that precede the removal or the item. It
-//! ignores a later call that enables the credential again. A change here is a new merge rule.
+//! **Invariants.** The result depends only on the set of applied transactions, and only grows with
+//! it. A change here is a new merge rule.
 
-use crdt::{Cause as _, Sibling};
 use model::{KeyRef, UniqueId};
-use wire::transaction::Meta;
 
-use super::{Unsettled, possible::Outlook};
+use super::{Unsettled, possible::Outlook, when::When};
 use crate::{
     credentials::api_key,
     merge::{fact::Fact, marker::Marker, reliance::fact_in, revocations::access::is_inactive},
     state::field::{self, Access, HEAD, SESSIONS_REVOKED, SIGN_OUT, USER_DISABLED},
 };
 
-impl Outlook<'_> {
-    /// Returns true if the preceding transactions end a principal, key or session behind the call.
-    pub(super) fn ends_credential(&self, call: &Unsettled) -> bool {
-        let Self { doubts, state, deps, before, .. } = *self;
-        // In some order, an unstable issue follows the end of the earlier sessions.
-        let is_new = call
-            .keys
-            .iter()
-            .filter_map(fact_in)
-            .any(|it| matches!(it.1, Fact::IssuedAs(_) | Fact::NoChange));
-        call.rests.iter().any(|&marker| {
-            let nodes = doubts.changing.nodes(marker).filter(|it| deps.get(it) < before.get(it));
-            let of_node =
-                |it| doubts.changing.of_node(marker, it, deps.get(&it) + 1..=before.get(&it));
-            let changes = nodes.flat_map(of_node).filter_map(|dot| doubts.unsettled.get(&dot));
-            changes.flat_map(|change| change.keys.iter()).any(|key| {
-                let ends = |side: &Sibling<Meta>| {
-                    ended_by(key, side.value.as_deref(), is_new) == Some(marker)
-                        && !doubts
-                            .past
-                            .doubters(key, &side.dot)
-                            .iter()
-                            .any(|it| it.is_within(before))
-                };
-                let mut sides = doubts.past.seen(key, state.get(key), before).peekable();
-                sides.peek().is_some() && sides.all(ends)
-            })
+impl<'a> Outlook<'a> {
+    /// Returns the condition on which each principal, key and session behind the call may work.
+    pub(super) fn spares_credential(self, call: &'a Unsettled) -> When {
+        let is_new = is_new_session(call);
+        self.ending_slots(call).fold(When::always(), |all, (marker, key)| {
+            let values = self.values(key).into_iter();
+            let working =
+                values.filter(|it| ended_by(key, it.0.map(|it| &**it), is_new) != Some(marker));
+            all.and(&When::any(working.map(|(_, when)| when)))
         })
     }
+
+    /// Returns the slots in which a preceding transaction that the call had not seen can have ended
+    /// one of the call's markers.
+    pub(super) fn ending_slots(
+        self,
+        call: &'a Unsettled,
+    ) -> impl Iterator<Item = (UniqueId, &'a [u8])> {
+        let (Self { doubts, deps, before, .. }, is_new) = (self, is_new_session(call));
+        call.rests.iter().flat_map(move |&marker| {
+            let nodes = doubts.changing.nodes(marker).filter(|it| deps.get(it) < before.get(it));
+            let of_node =
+                move |it| doubts.changing.of_node(marker, it, deps.get(&it) + 1..=before.get(&it));
+            let changes = nodes.flat_map(of_node).filter_map(|dot| doubts.unsettled.get(&dot));
+            let can_end = move |key: &&[u8]| {
+                [None, Some(&[][..])].iter().any(|it| ended_by(key, *it, is_new) == Some(marker))
+            };
+            changes.flat_map(|it| it.keys.iter()).filter(can_end).map(move |key| (marker, key))
+        })
+    }
+}
+
+/// In some order, an unstable issue follows the end of the earlier sessions.
+fn is_new_session(call: &Unsettled) -> bool {
+    let mut facts = call.keys.iter().filter_map(fact_in);
+    facts.any(|it| matches!(it.1, Fact::IssuedAs(_) | Fact::NoChange))
 }
 
 /// Returns the marker of the credentials that cannot work while a slot has this value.

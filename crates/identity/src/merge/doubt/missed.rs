@@ -1,32 +1,31 @@
 //! Makes a missed removal doubt the concurrent call that gave its item.
 //!
-//! The removal's node lacked the entity, and authorized the call for a guessed ARN without tags.
-//! So each node evaluates the removal's record again, for the entity as the other call left it.
-//!
-//! **Invariants.** The result depends only on the two transactions and on those that they had seen.
+//! **Invariants.** The result depends only on the set of applied transactions, and only grows with
+//! it. No transaction that had seen the removal has a part in it.
 
-use std::collections::BTreeSet;
+mod open;
+mod permission;
 
-use crdt::{Dot, Name, State, Value, VersionVector, advance};
+use std::{collections::BTreeSet, sync::Arc};
+
+use crdt::{Dot, Name, State, advance};
 use model::{Key, KeyRef, UniqueId};
-use wire::{Message, transaction::Meta, v1};
+use wire::transaction::Meta;
 
+pub(super) use self::open::OpenRaces;
 use super::{
-    Doubts, Unsettled, documents::Documents, possible::Outlook, recheck::is_refused, when::Cause,
+    Doubts, Unsettled,
+    documents::Documents,
+    possible::Outlook,
+    when::{Cause, When},
 };
 use crate::{
-    authz::privileged,
     merge::{
         fact::Fact,
-        level4::locked_out::is_locked_out,
         marker::{self, Marker},
-        record::{Decision, Record},
         reliance::{fact_in, fact_key},
     },
-    state::{
-        entity::{Entity, arn},
-        field::{NAME, PATH, TAG},
-    },
+    state::entity::Entity,
 };
 
 /// A missed removal, and a concurrent transaction that follows one of its markers.
@@ -58,29 +57,21 @@ impl Doubts {
         race @ (removal, giver): Race,
         stale: &mut BTreeSet<Box<[u8]>>,
     ) {
-        let both = self.unsettled.get(&removal).cloned().zip(self.unsettled.get(&giver).cloned());
-        let Some((claims, follows)) = both else { return };
+        let Some((claims, follows)) = self.sides(race) else { return };
+        self.watch_race(context.0, race);
         let cause = Cause::of(removal, &claims.meta);
-        for (owner @ Entity { account, .. }, fact) in follows.keys.iter().filter_map(fact_in) {
-            let Fact::UnlessMissed(item) = fact else { continue };
-            let mut words = item.splitn(4, ' ');
-            let claimed = words.next().and_then(|hash| Marker::Missed(hash).id());
-            if !claims.changes.iter().any(|(id, _)| Some(*id) == claimed)
-                || self.is_out_of_reach(context, race, owner)
-            {
+        for (owner, slot) in follows.followed(&claims) {
+            if slot.as_ref().is_some_and(|slot| spares(&claims, slot)) {
                 continue;
             }
-            let mut slot = || {
-                let (id, tag) = (words.next()?.parse().ok()?, words.next()?.parse().ok()?);
-                Some(Key::new(account, id, tag, words.next()?).to_bytes())
-            };
-            let Some(slot) = slot() else {
-                self.doubt(giver, &cause, stale);
+            let allowed = self.may_remove(context, race, owner);
+            // A rival is one transaction, so a removal that needs further ones doubts the whole call.
+            let Some(slot) = slot.filter(|_| allowed.is_always()) else {
+                for cause in allowed.and(&When::from_iter([cause.clone()])).causes() {
+                    self.doubt(giver, cause, stale);
+                }
                 continue;
             };
-            if spares(&claims, &slot) {
-                continue;
-            }
             if self.past.doubt(&slot, &Dot::new(giver.0, giver.1), &cause) {
                 self.newly.dots.push(giver);
                 stale.insert(slot);
@@ -89,47 +80,47 @@ impl Doubts {
         }
     }
 
-    /// Returns true if the removal would have been refused right after the other transaction.
-    /// Without both records, the node cannot tell.
-    fn is_out_of_reach(
+    fn sides(&self, (removal, giver): Race) -> Option<(Arc<Unsettled>, Arc<Unsettled>)> {
+        self.unsettled.get(&removal).cloned().zip(self.unsettled.get(&giver).cloned())
+    }
+
+    /// Reads the state in which the removal runs if it follows the giver.
+    fn after_giver<T>(
         &self,
-        (state, documents): (&State<Meta>, &Documents<'_>),
-        (removal, giver): Race,
-        owner: Entity,
-    ) -> bool {
-        let (Some(claims), Some(follows)) =
-            (self.unsettled.get(&removal), self.unsettled.get(&giver))
-        else {
-            return false;
-        };
-        let Some(record) = Record::among(claims.keys.iter()).filter(|_| follows.has_record())
-        else {
-            return false;
-        };
+        state: &State<Meta>,
+        race @ (removal, giver): Race,
+        read: impl FnOnce(Outlook<'_>) -> T,
+    ) -> Option<T> {
+        let (claims, follows) = self.sides(race)?;
         let deps = &claims.seen(removal);
-        let mut before: VersionVector = deps.clone();
+        let before = &mut deps.clone();
         let seen = follows.seen(giver).into_iter().chain([Dot::new(giver.0, giver.1)]);
-        seen.for_each(|dot| advance(&mut before, dot));
-        let outlook = Outlook {
-            doubts: self,
-            state,
-            own: Some(removal),
-            deps,
-            before: &before,
-            counts_rivals: true,
-        };
-        let credential = &claims.meta.call.author.credential;
-        let has_ended = if claims.keys.iter().filter_map(fact_in).any(|it| it.1 == Fact::WhileValid)
-        {
-            outlook.ends_credential(claims)
-        } else {
-            let mut callers = record.decisions.iter().map(|it| (it.principal, credential));
-            callers.any(|it| is_locked_out(state, it, |key| least_bytes(outlook, key)))
-        };
-        let mut requests = record.decisions.iter().filter(|it| it.action != privileged::PROBE);
-        has_ended
-            || requests
-                .any(|it| is_refused(outlook, documents, &record, &about(outlook, it, owner)))
+        seen.for_each(|dot| advance(before, dot));
+        let own = Some(removal);
+        Some(read(Outlook { doubts: self, state, own, deps, before, counts_rivals: true }))
+    }
+}
+
+impl Unsettled {
+    /// Returns true for a missed removal of feature level 5.
+    pub(super) fn counts_while_valid(&self) -> bool {
+        self.changes.iter().any(|(id, _)| marker::is_missed(*id))
+            && self.keys.iter().filter_map(fact_in).any(|it| it.1 == Fact::WhileValid)
+    }
+
+    /// Returns the owner of each given item that a removal claims, with the item's slot if only
+    /// that depends on the marker.
+    fn followed(&self, removal: &Self) -> impl Iterator<Item = (Entity, Option<Box<[u8]>>)> {
+        self.keys.iter().filter_map(fact_in).filter_map(|(owner, fact)| {
+            let Fact::UnlessMissed(item) = fact else { return None };
+            let mut words = item.splitn(4, ' ');
+            let claimed = Marker::Missed(words.next()?).id()?;
+            let mut slot = || {
+                let (id, tag) = (words.next()?.parse().ok()?, words.next()?.parse().ok()?);
+                Some(Key::new(owner.account, id, tag, words.next()?).to_bytes())
+            };
+            removal.changes.iter().any(|(id, _)| *id == claimed).then(|| (owner, slot()))
+        })
     }
 }
 
@@ -139,29 +130,4 @@ fn spares(removal: &Unsettled, slot: &[u8]) -> bool {
         let listed = fact_key(account, UniqueId::root(account), Fact::Spares(id));
         removal.keys.iter().any(|key| *key == *listed)
     })
-}
-
-/// Returns a decision with the entity's own ARN and tags.
-fn about(outlook: Outlook<'_>, decision: &Decision, Entity { account, id }: Entity) -> Decision {
-    let text = |key: Box<[u8]>| Some(least::<v1::Text>(outlook, &key)?.text);
-    let own = || {
-        Some(arn(account, id.kind()?, &text(PATH.key(account, id))?, &text(NAME.key(account, id))?))
-    };
-    let mut decision = Decision { target: None, ..decision.clone() };
-    decision.resource = own().map_or(decision.resource, |arn| arn.to_string());
-    decision.keys.replace_resource_tags(|tag| {
-        let tag = least::<v1::Tag>(outlook, &TAG.key_of(account, id, tag));
-        tag.map(|tag| tag.value).into_iter().collect()
-    });
-    decision
-}
-
-fn least<M: Message + Default>(outlook: Outlook<'_>, key: &[u8]) -> Option<M> {
-    M::decode(&**least_bytes(outlook, key)?).ok()
-}
-
-/// Returns the least of the values that the preceding transactions left in a slot.
-fn least_bytes<'a>(outlook: Outlook<'a>, key: &[u8]) -> Option<&'a Value> {
-    let values = outlook.earlier(key).into_iter().filter(|(_, when)| when.is_always());
-    values.filter_map(|(value, _)| value).min_by_key(|value| &***value)
 }

@@ -6,6 +6,8 @@
 //! **Invariants.** The result depends only on the set of applied transactions, and only grows with
 //! it. A change here is a new merge rule, and needs a new feature level.
 
+mod mirrored;
+
 use std::sync::Arc;
 
 use crdt::{Cause as _, Name, Value, VersionVector, advance};
@@ -13,6 +15,7 @@ use model::{Key, KeyRef, UniqueId, UniqueIdKind};
 use policy::{Bearing, Context, Document, Request, bearing, keys_read};
 use wire::{Message as _, v1};
 
+pub(super) use self::mirrored::may_allow;
 use super::{
     Doubts,
     documents::{Documents, Parsed, Summary},
@@ -184,7 +187,7 @@ fn changed(outlook: Outlook<'_>, key: &[u8]) -> When {
     When::any(others.map(|(_, when)| when)).or(&outlook.contested(slot.id, |key| *key == slot))
 }
 
-fn text(value: Option<&Value>) -> Option<String> {
+pub(super) fn text(value: Option<&Value>) -> Option<String> {
     Some(v1::Text::decode(&**value?).ok()?.text)
 }
 
@@ -214,6 +217,8 @@ struct Recheck<'a> {
     record: &'a Record,
     decision: &'a Decision,
     resources: Vec<(String, When)>,
+    /// True if `Allow` and `Deny` change places, as [`mirrored`] explains.
+    is_mirrored: bool,
 }
 
 impl<'a> Recheck<'a> {
@@ -224,7 +229,8 @@ impl<'a> Recheck<'a> {
         decision: &'a Decision,
     ) -> Self {
         let inputs = Outlook { before: outlook.deps, ..outlook };
-        Self { outlook, inputs, documents, record, decision, resources: arns(inputs, decision) }
+        let resources = arns(inputs, decision);
+        Self { outlook, inputs, documents, record, decision, resources, is_mirrored: false }
     }
 
     fn refused(&self) -> When {
@@ -276,13 +282,15 @@ impl<'a> Recheck<'a> {
     fn scps(&self, place: UniqueId) -> Sway {
         let account = self.record.management;
         let detached = self.outlook.values(&FULL_ACCESS_DETACHED.key(account, place)).into_iter();
-        let detached = When::any(detached.filter_map(|(value, when)| value.map(|_| when)));
+        let full_access = detached.map(|(value, when)| {
+            (self.sway(if value.is_some() { Bearing::Silent } else { Bearing::Allows }), when)
+        });
+        let full_access = full_access.fold(Sway::of_allow(), Sway::or_else);
         let edges = self.slots(Entity { account, id: place }, GUARD_RAIL_EDGE.tag());
         let attached = edges.filter_map(|key| {
             let id = KeyRef::from_bytes(&key).ok()?.qualifier;
             Some(self.through(&key, self.document_in(&GUARD_RAIL.key_of(account, whole(), id))))
         });
-        let full_access = Sway { denies: When::NEVER, fails: detached };
         self.unless_contested(place, attached.fold(full_access, Sway::beside))
     }
 
@@ -313,7 +321,7 @@ impl<'a> Recheck<'a> {
     fn document_in(&self, key: &[u8]) -> Sway {
         match self.summary(key) {
             Some(summary) if summary.is_silent() => Sway::of_nothing(),
-            Some(summary) if summary.allows_all() => {
+            Some(summary) if summary.allows_all() && !self.is_mirrored => {
                 self.any_of(key, self.outlook.earlier(key), None)
             }
             Some(_) | None => self.any_of(key, self.outlook.values(key), None),
@@ -345,9 +353,10 @@ impl<'a> Recheck<'a> {
     fn document(&self, document: &Arc<Document>) -> Sway {
         let Decision { action, keys, .. } = self.decision;
         // INVARIANT: a summary must predict the result exactly, because each node has its own.
-        match Summary::of(document, action) {
+        let summary = Summary::of(document, action);
+        match summary {
             summary if summary.is_silent() => return Sway::of_nothing(),
-            summary if summary.allows_all() => return Sway::of_allow(),
+            summary if summary.allows_all() => return self.sway(Bearing::Allows),
             _ if action == privileged::PROBE => {
                 let denies = privileged::exceeds(document, &self.decision.resource);
                 return Sway { denies: When::always_if(denies), fails: When::always() };
@@ -355,9 +364,11 @@ impl<'a> Recheck<'a> {
             _ => {}
         }
         let (mut recorded, mut stale, mut is_stale) = (Context::new(), Vec::new(), When::NEVER);
+        let mut lacks_key = false;
         for key in keys_read(document, action) {
             let Some(values) = keys.get(key) else {
                 recorded.insert_unknown(key);
+                lacks_key = true;
                 continue;
             };
             recorded.insert_many(key, values);
@@ -366,19 +377,31 @@ impl<'a> Recheck<'a> {
                 is_stale = is_stale.or(&changed(self.inputs, &slot));
             }
         }
-        let mut contexts = vec![(recorded.clone(), When::always())];
+        let mut contexts = vec![(recorded.clone(), lacks_key, When::always())];
         if !is_stale.is_never() {
             stale.into_iter().for_each(|key| recorded.insert_unknown(key));
-            contexts.push((recorded, is_stale));
+            contexts.push((recorded, true, is_stale));
         }
         let cases = self.resources.iter().flat_map(|(resource, named)| {
-            contexts.iter().map(move |(context, when)| {
-                let found = bearing(document, &Request { action, resource, context });
-                let denies = When::always_if(found == Bearing::Denies);
-                (Sway { denies, fails: When::always_if(found != Bearing::Allows) }, named.and(when))
+            contexts.iter().map(move |(context, has_unknown, when)| {
+                // The evaluator reads an unknown key against the caller, and a mirror must not.
+                let found = match (self.is_mirrored && *has_unknown, summary.may_allow) {
+                    (true, true) => Bearing::Allows,
+                    (true, false) => Bearing::Silent,
+                    (false, _) => bearing(document, &Request { action, resource, context }),
+                };
+                (self.sway(found), named.and(when))
             })
         });
         cases.fold(Sway::of_allow(), Sway::or_else)
+    }
+
+    fn sway(&self, found: Bearing) -> Sway {
+        let [denies, holds] = match self.is_mirrored {
+            true => [Bearing::Allows, Bearing::Denies],
+            false => [Bearing::Denies, Bearing::Allows],
+        };
+        Sway { denies: When::always_if(found == denies), fails: When::always_if(found != holds) }
     }
 
     /// Applies the membership or attachment that leads to some policies.
@@ -419,6 +442,7 @@ impl<'a> Recheck<'a> {
 
     fn unless_contested(&self, id: UniqueId, Sway { denies, fails }: Sway) -> Sway {
         let contested = self.outlook.contested(id, |key| field::rules(key.tag).is_permission());
+        let fails = if self.is_mirrored { fails.or(&contested) } else { fails };
         Sway { denies: denies.or(&contested), fails }
     }
 

@@ -19,7 +19,7 @@ use super::{
     Doubts, Unsettled,
     by_id::ById,
     documents::{Documents, Parsed},
-    missed::Race,
+    missed::{OpenRaces, Race},
     when::Cause,
 };
 use crate::{
@@ -47,6 +47,7 @@ pub(super) struct Watches {
     pub(super) troubled: BTreeSet<Name>,
     /// The transactions that got a doubter or a rival since the last review.
     shaken: BTreeSet<Name>,
+    pub(super) races: OpenRaces,
     parsed: Parsed,
 }
 
@@ -100,11 +101,13 @@ impl Doubts {
             .filter(|key| is_read(key))
             .for_each(|key| documents.note_write(state, key));
         self.follow_links(state, &transaction);
-        let mut woken = BTreeSet::new();
+        let (mut woken, mut races) = (BTreeSet::new(), BTreeSet::new());
         // Its origin had seen every other transaction here, so none of them is concurrent with it.
         let is_alone =
             state.vector().iter().all(|it| *it.actor == dot.0 || deps.get(it.actor) >= it.counter);
         if !is_alone {
+            races = self.missed_races(dot, &transaction);
+            races.extend(self.watches.races.woken_by(&transaction));
             woken.extend(self.forgivers(dot));
             woken.extend(transaction.kept().next().map(|_| dot));
             let all = &self.watches.transactions;
@@ -117,7 +120,6 @@ impl Doubts {
             self.watch(state, dot, record);
             woken.extend((!is_alone && self.may_have_raced(record, dot, deps)).then_some(dot));
         }
-        let races = if is_alone { BTreeSet::new() } else { self.missed_races(dot, &transaction) };
         // No transaction has seen this one yet, so a doubt about it concerns no other, unless it
         // gave a name or made a grant permanent.
         let spreads =
@@ -160,6 +162,9 @@ impl Doubts {
                 self.watch(state, dot, &record);
             }
         }
+        let removals = self.unstable().filter(|(_, it)| it.counts_while_valid());
+        let races = Vec::from_iter(removals.flat_map(|(dot, it)| self.missed_races(dot, it)));
+        races.into_iter().for_each(|race| self.watch_race(state, race));
     }
 
     /// Drops the stable transactions from the index once they may be half of it.
@@ -196,6 +201,9 @@ impl Doubts {
             }
             let shaken = mem::take(&mut self.watches.shaken);
             let shaken = shaken.iter().filter(|dot| Some(**dot) != contained);
+            for transaction in shaken.clone().filter_map(|dot| self.unsettled.get(dot)) {
+                races.extend(self.watches.races.woken_by(transaction));
+            }
             let markers: BTreeSet<UniqueId> = shaken
                 .clone()
                 .filter_map(|dot| self.unsettled.get(dot))
@@ -211,7 +219,9 @@ impl Doubts {
                 self.watches.parsed = documents.into_parsed();
                 return stale;
             };
-            self.doubt_missed((state, &documents), race, &mut stale);
+            if [race.0, race.1].iter().all(|(node, seq)| self.stable.get(node) < *seq) {
+                self.doubt_missed((state, &documents), race, &mut stale);
+            }
         }
     }
 

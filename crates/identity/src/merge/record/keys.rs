@@ -105,6 +105,12 @@ impl RecordedKeys {
         }
     }
 
+    /// Makes the resource's tags unknown, and returns their keys.
+    pub(in crate::merge) fn take_resource_tags(&mut self) -> Vec<String> {
+        let tags = self.others.extract_if(.., |key| resource_tag(&key.name).is_some());
+        tags.filter_map(|key| resource_tag(&key.name).map(str::to_owned)).collect()
+    }
+
     /// Returns each common key that has a readable line, with its value.
     fn lines(&self) -> impl Iterator<Item = (&str, Option<&str>)> {
         COMMON_KEYS.iter().zip(self.common.split('\n')).filter_map(|(name, line)| match line {

@@ -4,30 +4,31 @@ use std::sync::Arc;
 
 use crdt::Value;
 use identity::observe;
-use model::{AccountId, Credential, Key, UniqueId, UniqueIdKind as Kind};
-use policy::{Bearing, Context, Document, Request, bearing, keys_read};
+use model::{AccountId, Key, UniqueId, UniqueIdKind as Kind};
+use policy::{Bearing, Context, Document, Effect, Request, bearing, bears_on, keys_read};
 use wire::v1::{self, authorization_record::Decision};
 
 use super::{
     Model, Set, Tx,
-    compare::{decode, entity, field, is, organization, slot, text},
-    fact::Fact,
+    compare::{decode, entity, is, organization, slot, text},
     marker::Marker,
     markers::PERMISSIONS,
 };
 
 /// The action of a decision that each policy with a power denies.
-const UNPRIVILEGED: &str = "unprivileged";
+pub(super) const UNPRIVILEGED: &str = "unprivileged";
 
 /// The state in which a transaction might have run.
 #[derive(Clone, Copy)]
-struct Outlook<'a> {
-    model: &'a Model,
-    tx: &'a Tx,
+pub(super) struct Outlook<'a> {
+    pub(super) model: &'a Model,
+    pub(super) tx: &'a Tx,
     /// The transactions that precede it. They include its past.
-    before: Set,
+    pub(super) before: Set,
     /// The concurrent transactions that may precede it.
-    maybe: Set,
+    pub(super) maybe: Set,
+    /// True if `Allow` and `Deny` change places: a [`Sway`] then tells "may allow" and "must deny".
+    pub(super) is_mirrored: bool,
 }
 
 /// The part that some policies can play in a decision.
@@ -40,61 +41,11 @@ struct Sway {
 /// Returns true if the transactions `by` may refuse the recorded decisions of `tx`.
 pub(super) fn refuses(model: &Model, by: Set, tx: &Tx) -> bool {
     let maybe = by & tx.concurrent;
-    tx.record.is_some() && maybe != 0 && Outlook { model, tx, before: tx.past, maybe }.refuses(3)
-}
-
-/// Returns true if a missed removal would be refused right after `giver`, for the entity's real ARN
-/// and tags. Without both records, a node cannot tell.
-pub(super) fn refuses_after(model: &Model, giver: &Tx, tx: &Tx, owner: &Key) -> bool {
-    let Some(record) = tx.record.as_ref().filter(|_| giver.record.is_some()) else { return false };
-    let outlook = Outlook { model, tx, before: tx.past | giver.past | giver.bit, maybe: 0 };
-    let least = |key: &Key| outlook.values(key).into_iter().flatten().min_by_key(|it| it.to_vec());
-    let of_owner = |field, qualifier: &str| least(&slot(owner.account, owner.id, field, qualifier));
-    let is_level_4 = !tx.declares(Fact::WhileValid);
-    let mut requests = record.decisions.iter().filter(|it| it.action != UNPRIVILEGED);
-    !is_level_4 && outlook.ends_credential() || requests.any(|decision| { let (account, caller) = entity(decision.account, &decision.principal);
-        let is_revoked = matches!(tx.author.as_ref().unwrap().credential, Credential::AccessKey(id)
-            if least(&slot(account, id, "ACCESS_KEY", "")).is_none()
-                || text(&least(&slot(account, id, "ACCESS_KEY_STATUS", ""))) == Some("Inactive".into()));
-        let mut real = Decision { target: None, ..decision.clone() };
-        if let Some((path, name)) = text(&of_owner("PATH", "")).zip(text(&of_owner("NAME", ""))) {
-            real.resource = observe::arn(owner.account, owner.id, &path, &name).unwrap();
-        }
-        for key in &mut real.keys {
-            let Some((_, tag)) = key.name.split_once(":resourcetag/") else { continue };
-            key.values = Vec::from_iter(decode(&of_owner("TAG", tag)).map(|it: v1::Tag| it.value));
-        }
-        let mut disablings = model.slots(account, caller, "USER_DISABLED");
-        is_level_4 && (is_revoked || disablings.any(|key| least(key).is_some())) || outlook.denies(&real)
-    })
+    let outlook = Outlook { model, tx, before: tx.past, maybe, is_mirrored: false };
+    tx.record.is_some() && maybe != 0 && outlook.refuses(3)
 }
 
 impl<'a> Outlook<'a> {
-    /// Returns true if the preceding transactions certainly end a credential behind the call.
-    fn ends_credential(self) -> bool {
-        let Self { model, tx, before, .. } = self;
-        let is_old = !tx.facts().any(|(_, it)| matches!(it, Fact::IssuedAs(_) | Fact::NoChange));
-        let ended = |key: &Key, value: &Option<Value>| match (field(key), value.is_some()) {
-            _ if text(value).as_deref() == Some("Active") => None,
-            ("ACCESS_KEY_STATUS", _) => Some(key.id),
-            ("CREDENTIAL_STATUS", _) => key.field.qualifier.parse().ok(),
-            ("HEAD", false) => Marker::Existence(key.id).id(),
-            ("USER_DISABLED", true) => Marker::Standing(key.id).id(),
-            ("SESSIONS_REVOKED", true) if is_old => Marker::Revocation(&key.field.qualifier).id(),
-            ("SIGN_OUT", true) if is_old => Marker::SignOut(key.id, &key.field.qualifier).id(),
-            _ => None,
-        };
-        model.each(before & !tx.past).any(|change| {
-            change.writes.keys().any(|key| {
-                let counts = |it| tx.needs.contains(&it) && change.changes.contains_key(&it);
-                model.seen(before, key).iter().all(|it| {
-                    ended(key, &it.writes[key]).is_some_and(counts)
-                        && !model.doubts_write(before, it, key)
-                })
-            })
-        })
-    }
-
     /// A cause's own past may hold a replacement, as in "attach B, then detach A". So each cause is
     /// examined again with that past taken as given, up to `depth` times.
     fn refuses(self, depth: u32) -> bool {
@@ -112,7 +63,7 @@ impl<'a> Outlook<'a> {
     }
 
     /// Returns true if the caller's own policies, its boundary or an SCP may refuse a request.
-    fn denies(self, asked: &Decision) -> bool {
+    pub(super) fn denies(self, asked: &Decision) -> bool {
         let (account, id) = entity(asked.account, &asked.principal);
         if asked.action == UNPRIVILEGED {
             return self.holder(asked, account, id).may_deny;
@@ -129,10 +80,29 @@ impl<'a> Outlook<'a> {
                     || boundaries.any(|policy| refuses(self.shared(asked, account, policy))))
     }
 
+    /// Returns true if the SCPs, the caller's own policies and its boundary may all allow a request.
+    pub(super) fn may_allow(mut self, asked: &Decision) -> bool {
+        self.is_mirrored = true;
+        let (account, id) = entity(asked.account, &asked.principal);
+        let admits = |it: Sway| it.may_deny && !it.must_allow;
+        let mut places = [organization(), UniqueId::root(account)].into_iter();
+        let own = || Sway { may_deny: asked.is_granted, must_allow: false };
+        let is_within = |boundary| {
+            text(boundary).is_none_or(|it| admits(self.shared(asked, account, it.parse().unwrap())))
+        };
+        let boundaries = self.values(&slot(account, id, "BOUNDARY", ""));
+        (!asked.is_bound || places.all(|id| admits(self.holder(asked, self.management(), id))))
+            && (id.kind() == Some(Kind::Root)
+                || admits(self.holder(asked, account, id).beside(own()))
+                    && boundaries.iter().any(is_within))
+    }
+
     /// The policies of a user, role or group, or the SCPs of a place in the organization.
     fn holder(self, asked: &Decision, account: AccountId, id: UniqueId) -> Sway {
         let detached = self.values(&slot(account, id, "FULL_ACCESS_DETACHED", ""));
-        let must_allow = id.kind() == Some(Kind::Root) && detached.iter().all(Option::is_none);
+        let has_all = |it: &Option<Value>| id.kind() == Some(Kind::Root) && it.is_none();
+        let found = |it| if has_all(it) { Bearing::Allows } else { Bearing::Silent };
+        let full_access = Sway::one_of(detached.iter().map(|it| self.sway(found(it))));
         let slots = |fields| self.model.slots(account, id, fields);
         let of_slot = |key: &Key| self.documents(asked, key, self.values(key), None);
         let inline = slots("INLINE_POLICY").map(of_slot);
@@ -146,16 +116,30 @@ impl<'a> Outlook<'a> {
             let may_deny = target.may_deny && self.values(link).iter().any(Option::is_some);
             Sway { may_deny, must_allow: target.must_allow && self.holds(link) }
         });
-        let may_deny = self.is_contested(|key| key.id == id && is(key, PERMISSIONS));
-        inline.chain(linked).fold(Sway { may_deny, must_allow }, Sway::beside)
+        self.unless_contested(id, inline.chain(linked).fold(full_access, Sway::beside))
+    }
+
+    fn unless_contested(self, id: UniqueId, sway: Sway) -> Sway {
+        match self.is_contested(|key| key.id == id && is(key, PERMISSIONS)) {
+            true => Sway { may_deny: true, must_allow: sway.must_allow && !self.is_mirrored },
+            false => sway,
+        }
+    }
+
+    fn sway(self, found: Bearing) -> Sway {
+        let (denies, allows) = (found == Bearing::Denies, found == Bearing::Allows);
+        match self.is_mirrored {
+            true => Sway { may_deny: allows, must_allow: denies },
+            false => Sway { may_deny: denies, must_allow: allows },
+        }
     }
 
     /// A group or a managed policy.
     fn shared(self, asked: &Decision, account: AccountId, id: UniqueId) -> Sway {
-        let mut sway = self.holder(asked, account, id);
         if let Some(built_in) = observe::aws_policy(id) {
             let key = slot(self.management(), id, "AWS_POLICY", "");
-            return sway.beside(self.documents(asked, &key, self.values(&key), built_in));
+            let own = self.documents(asked, &key, self.values(&key), built_in);
+            return self.unless_contested(id, own);
         }
         let default = slot(account, id, "DEFAULT_VERSION", "");
         let of_version = |version: Option<Value>| {
@@ -167,7 +151,8 @@ impl<'a> Outlook<'a> {
             let values = self.values(&key).into_iter().filter(|it| it.is_some() || may_lack);
             self.documents(asked, &key, values.collect(), None)
         };
-        sway = sway.beside(Sway::one_of(self.values(&default).into_iter().map(of_version)));
+        let versions = Sway::one_of(self.values(&default).into_iter().map(of_version));
+        let mut sway = self.holder(asked, account, id).beside(self.unless_contested(id, versions));
         sway.must_allow &= !self.record().excluded.contains(&id.to_string())
             && !self.may_not_exist(id)
             && !self.is_missed(&slot(account, id, "NAME", ""));
@@ -200,12 +185,15 @@ impl<'a> Outlook<'a> {
             for (key, values) in keys {
                 match values.filter(|_| !is_stale || sources(asked, key).is_empty()) {
                     Some(values) => context.insert_many(key, values),
+                    None if self.is_mirrored => {
+                        let may_deny = bears_on(&document, Effect::Allow, action);
+                        return Sway { may_deny, must_allow: false };
+                    }
                     None => context.insert_unknown(key),
                 }
             }
             Sway::one_of(self.resources(asked).iter().map(|resource| {
-                let found = bearing(&document, &Request { action, resource, context: &context });
-                Sway { may_deny: found == Bearing::Denies, must_allow: found == Bearing::Allows }
+                self.sway(bearing(&document, &Request { action, resource, context: &context }))
             }))
         }))
     }
@@ -294,7 +282,7 @@ impl<'a> Outlook<'a> {
     }
 
     /// The possible values: the earlier ones, and each that a concurrent transaction wrote.
-    fn values(self, key: &Key) -> Vec<Option<Value>> {
+    pub(super) fn values(self, key: &Key) -> Vec<Option<Value>> {
         let concurrent = self.model.writers(self.maybe & !self.before, key);
         // A missed removal that repeats its node's tombstone is no further cause.
         let repeats = |tx: &Tx| {
@@ -308,7 +296,7 @@ impl<'a> Outlook<'a> {
             .collect()
     }
 
-    fn certain(self, key: &Key) -> Vec<Option<Value>> {
+    pub(super) fn certain(self, key: &Key) -> Vec<Option<Value>> {
         Self { maybe: 0, ..self }.values(key)
     }
 
