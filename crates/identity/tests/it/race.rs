@@ -51,6 +51,7 @@ mod reencryption;
 mod replay;
 mod restored;
 mod revocations;
+mod rise;
 mod rules;
 mod self_service;
 mod serial;
@@ -364,18 +365,6 @@ fn histories_that_once_widened_do_not() {
     });
     let widened: String = widened.collect();
     assert!(widened.is_empty(), "{widened}");
-}
-
-#[test]
-fn no_race_during_the_rise_of_the_level_widens() {
-    let plans = seeds(20, 200).flat_map(|seed| {
-        [3, 4].map(|level| {
-            let mut plan = Plan::random(!seed);
-            plan.setup.push(format!("{LAGGING}{level} {}", ["a", "ab"][seed as usize % 2]));
-            plan
-        })
-    });
-    assert_none_widens(&World::new(), plans);
 }
 
 #[test]

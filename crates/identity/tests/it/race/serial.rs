@@ -16,6 +16,7 @@ use super::{
     answers::{Bits, Subjects},
     held::Held,
     nodes::{Holders, Operation, Race},
+    rise::unmarked_givers,
     words::{Names, Word},
     world::{Attempt, BEFORE, World},
 };
@@ -88,6 +89,8 @@ struct State {
     sessions: BTreeMap<usize, Held>,
     /// What comes of each operation that was tried.
     next: BTreeMap<usize, Next>,
+    /// For each missed removal that finds its item here, the [`unmarked_givers`].
+    unmarked: BTreeMap<usize, u64>,
     /// The questions that were asked, and those of them that it allows.
     asked: Bits,
     allowed: Bits,
@@ -95,7 +98,8 @@ struct State {
 
 impl State {
     fn new(identity: Identity, names: Names, sessions: BTreeMap<usize, Held>) -> Self {
-        Self { identity, names, sessions, next: BTreeMap::new(), asked: 0, allowed: 0 }
+        let (next, unmarked) = Default::default();
+        Self { identity, names, sessions, next, unmarked, asked: 0, allowed: 0 }
     }
 }
 
@@ -151,6 +155,9 @@ impl<'a> Orders<'a> {
                 continue;
             }
             let next = self.next(content, at);
+            let is_unmarked =
+                self.states[&content].unmarked.get(&at).is_some_and(|it| it & done != 0);
+            let next = if is_unmarked { Next::LeftOut } else { next };
             search.found.refused |= u64::from(!matches!(next, Next::Done(_))) << at;
             search.found.unauthorized |= u64::from(matches!(next, Next::Unauthorized)) << at;
             let (is_refused, then) = match next {
@@ -206,6 +213,8 @@ impl<'a> Orders<'a> {
         let attempted = attempted.and_then(|caller| {
             self.world.attempt(identity, names, (&caller, &operation.words), operation.moment)
         });
+        let found = attempted.iter().find(|attempt| attempt.action.is_empty());
+        let unmarked = found.map_or(0, |it| unmarked_givers(self.race, operation, &it.writes));
         let next = match attempted {
             // The machine gets another role, which is not the session that the history uses.
             Ok(attempt) if is_other_session(&attempt, operation) => Next::Refused,
@@ -230,7 +239,9 @@ impl<'a> Orders<'a> {
             }
             Err(error) => self.refused(names, operation, &error),
         };
-        self.states.get_mut(&content).unwrap().next.insert(at, next);
+        let state = self.states.get_mut(&content).unwrap();
+        state.next.insert(at, next);
+        state.unmarked.extend((unmarked != 0).then_some((at, unmarked)));
         next
     }
 
