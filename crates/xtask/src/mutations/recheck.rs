@@ -23,8 +23,8 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     Mutation {
         name: "recheck: a key that the record lacks is absent",
         file: RECHECK,
-        from: "recorded.insert_unknown(key);\n                continue;",
-        to: "continue;",
+        from: "recorded.insert_unknown(key);\n                lacks_key = true;",
+        to: "lacks_key = true;",
         caught_by: HARMLESS,
     },
     Mutation {

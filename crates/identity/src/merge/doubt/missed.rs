@@ -65,7 +65,7 @@ impl Doubts {
                 continue;
             }
             let allowed = self.may_remove(context, race, owner);
-            // A rival is one transaction, so a removal that needs further ones doubts the whole call.
+            // A rival is one transaction, so a removal that needs more doubts the whole call.
             let Some(slot) = slot.filter(|_| allowed.is_always()) else {
                 for cause in allowed.and(&When::from_iter([cause.clone()])).causes() {
                     self.doubt(giver, cause, stale);
