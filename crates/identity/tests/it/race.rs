@@ -444,6 +444,7 @@ fn another_rule_for_any_kind_of_field_widens_access() {
         access_key_status: {LastWriter, Adding, Removing}
         permissions_boundary: {LastWriter, Removing}
         login_profile: {LastWriter, Adding, Removing}
+        user_disabled: {LastWriter, Removing}
         password_policy: {LastWriter, Adding, Removing}
         instance_profile_role: {LastWriter, Adding}
         oidc_client_id: {LastWriter, Adding}
