@@ -15,7 +15,7 @@ jobs:
     timeout-minutes: 180
     # The tests need root, network namespaces and loop devices. GitHub sets CI, so a skip fails.
     container:
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       options: --init --privileged
       volumes: ["/dev:/dev"]
     steps:

@@ -3,7 +3,7 @@
 # `deploy/docker/build` sets ORIGIN=prebuilt to package an existing binary instead.
 ARG ORIGIN=source
 
-FROM rust:1.95-bookworm AS source
+FROM rust:1.100-bookworm AS source
 WORKDIR /src
 COPY . .
 # For `writ version`. The context has no .git: pass --build-arg WRIT_COMMIT=$(git rev-parse HEAD).

@@ -29,7 +29,7 @@ def provider() -> Path:
     source = HERE / "provider"
 
     def install(directory: Path) -> None:
-        npm = require("npm", "install Node.js 20 or later, with npm")
+        npm = require("npm", "install Node.js 26 or later, with npm")
         shutil.copytree(source, directory)
         options = ["--ignore-scripts", "--no-audit", "--no-fund", "--no-update-notifier"]
         run(npm, "ci", "--silent", "--prefix", directory, *options)

@@ -40,7 +40,7 @@ def main() -> None:
 
 def start_all(shift: int) -> None:
     launch.require("writ", "run `cargo install --locked --path crates/writ`")
-    node = launch.require("node", "install Node.js 20 or later, with npm")
+    node = launch.require("node", "install Node.js 26 or later, with npm")
     nginx, oauth2_proxy = launch.program("nginx", "1"), launch.program("oauth2-proxy", "7")
     python, provider = install.python(), install.provider()
     for port in SITE + shift, PROVIDER + shift, WRITER + shift:

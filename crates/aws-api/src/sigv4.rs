@@ -19,7 +19,7 @@ mod presigned;
 mod signer;
 mod verifier;
 
-use hmac::{Hmac, Mac};
+use hmac::{Hmac, KeyInit as _, Mac};
 use model::{Secret, Timestamp};
 use sha2::{Digest, Sha256};
 use subtle::ConstantTimeEq;

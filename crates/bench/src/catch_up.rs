@@ -154,9 +154,9 @@ async fn measure_bootstrap(
     for number in 0..3 {
         cluster.start_node(number, &variables)?;
     }
-    for number in 0..3 {
-        ops::ready(&cluster.nodes[number].ops()).await?;
-        ops::until(&cluster.nodes[number].ops(), LAST, |lsn| lsn >= written.last).await?;
+    for node in &cluster.nodes[..3] {
+        ops::ready(&node.ops()).await?;
+        ops::until(&node.ops(), LAST, |lsn| lsn >= written.last).await?;
     }
     for node in &cluster.nodes {
         ops::until(&node.ops(), "writ_names_provisional", |names| names == 0.0).await?;

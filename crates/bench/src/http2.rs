@@ -61,8 +61,11 @@ impl Method {
         let mut roots = RootCertStore::empty();
         roots
             .add_parsable_certificates(CertificateDer::pem_slice_iter(ca_pem.as_bytes()).flatten());
-        let mut config =
-            ClientConfig::builder().with_root_certificates(roots).with_no_client_auth();
+        let mut config = ClientConfig::builder_with_provider(https::provider())
+            .with_safe_default_protocol_versions()
+            .map_err(protocol)?
+            .with_root_certificates(roots)
+            .with_no_client_auth();
         config.alpn_protocols = vec![b"h2".to_vec()];
         let name = ServerName::try_from(rpc::tls::ANY_NODE).map_err(protocol)?;
         let tcp = http1::connect(address).await?;

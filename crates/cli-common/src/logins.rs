@@ -10,6 +10,7 @@ use std::{
 };
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
+use data_encoding::HEXLOWER;
 use model::{Secret, Timestamp};
 use reqwest::Url;
 use rustls::pki_types::{CertificateDer, pem::PemObject as _};
@@ -172,7 +173,7 @@ impl Cache {
     }
 
     fn path(&self, url: &str) -> PathBuf {
-        self.directory.join(format!("{:.32x}.json", Sha256::digest(url)))
+        self.directory.join(format!("{}.json", HEXLOWER.encode(&Sha256::digest(url)[..16])))
     }
 }
 

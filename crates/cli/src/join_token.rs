@@ -2,6 +2,7 @@
 //!
 //! **Invariants.** Only a token's id leaves this process. No error repeats a token.
 
+use data_encoding::HEXLOWER;
 use model::Timestamp;
 use rpc::json::to_value;
 use rpc::v1::offboarding_client::OffboardingClient;
@@ -54,7 +55,7 @@ fn parse_id(text: &str) -> Result<String, Error> {
     let text = text.trim();
     if let Some(rest) = text.strip_prefix("writ-join-") {
         let secret = rest.split('.').next().unwrap_or_default();
-        return Ok(format!("{:.16}", format!("{:x}", Sha256::digest(secret))));
+        return Ok(HEXLOWER.encode(&Sha256::digest(secret)[..8]));
     }
     if text.len() == 16 && text.bytes().all(|byte| byte.is_ascii_hexdigit()) {
         return Ok(text.to_ascii_lowercase());

@@ -82,8 +82,14 @@ pub fn root_cause(error: &dyn Error) -> &dyn Error {
     error.source().map_or(error, |source| root_cause(source))
 }
 
+/// Returns the cryptography that TLS uses.
+#[expect(deprecated, reason = "ring lacks post-quantum algorithms, but Writ builds no other")]
+pub fn provider() -> Arc<rustls::crypto::CryptoProvider> {
+    Arc::new(rustls::crypto::ring::default_provider())
+}
+
 fn tls() -> ConfigBuilder<ClientConfig, WantsVerifier> {
-    ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
+    ClientConfig::builder_with_provider(provider())
         .with_safe_default_protocol_versions()
         .expect("ring supports the default versions")
 }

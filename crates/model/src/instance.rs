@@ -1,5 +1,6 @@
 //! The formats that `writ agent` and the nodes share: enrolment tokens, proofs and error codes.
 
+use data_encoding::HEXLOWER;
 use sha2::{Digest as _, Sha256};
 
 use crate::{AccountId, Entropy, Secret, Timestamp, UniqueId, UniqueIdKind};
@@ -101,5 +102,5 @@ impl SessionRequest {
 
 /// Returns the first 128 bits of a public key's SHA-256 hash, in hexadecimal.
 pub fn fingerprint(public_key: &[u8]) -> String {
-    format!("{:.32x}", Sha256::digest(public_key))
+    HEXLOWER.encode(&Sha256::digest(public_key)[..16])
 }

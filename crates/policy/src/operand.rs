@@ -101,8 +101,7 @@ pub(crate) fn parse_date(text: &str) -> Option<Timestamp> {
         (19, None) => (format!("{local}Z"), 0),
         (_, Some((whole, fraction))) if whole.len() == 19 => {
             let digits = fraction.bytes().all(|byte| byte.is_ascii_digit());
-            let fraction =
-                Some(fraction).filter(|_| digits && (1..=9).contains(&fraction.len()))?;
+            let fraction = (digits && (1..=9).contains(&fraction.len())).then_some(fraction)?;
             (format!("{whole}Z"), format!("{fraction:0<3}").get(..3)?.parse().ok()?)
         }
         (_, None | Some(_)) => return None,

@@ -197,6 +197,7 @@ pub(crate) fn endpoint(
     }
 }
 
+#[expect(deprecated, reason = "ring lacks post-quantum algorithms, but Writ builds no other")]
 pub(crate) fn provider() -> Arc<CryptoProvider> {
     CryptoProvider::get_default().cloned().unwrap_or_else(|| Arc::new(ring::default_provider()))
 }

@@ -370,6 +370,7 @@ impl Builder {
 }
 
 /// Names its provider, so that the application need not install a default one.
+#[expect(deprecated, reason = "ring lacks post-quantum algorithms, but Writ builds no other")]
 fn system_tls() -> ClientConfig {
     let mut roots = RootCertStore::empty();
     roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);

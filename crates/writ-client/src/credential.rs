@@ -2,7 +2,7 @@
 
 use std::fmt::{self, Write as _};
 
-use hmac::{Hmac, Mac as _};
+use hmac::{Hmac, KeyInit as _, Mac as _};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use reqwest::Url;
 use sha2::{Digest as _, Sha256};

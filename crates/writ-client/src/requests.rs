@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeMap, fmt, time::Duration};
 
+use data_encoding::HEXLOWER;
 use http::{HeaderMap, Method, header::HOST};
 use serde::Serialize;
 use sha2::{Digest as _, Sha256};
@@ -53,7 +54,7 @@ impl SignedRequest {
             let value = String::from_utf8_lossy(value.as_bytes()).into_owned();
             lines.entry(name.to_string()).or_default().push(value);
         }
-        let body_sha256 = Some(format!("{:x}", Sha256::digest(body)));
+        let body_sha256 = Some(HEXLOWER.encode(&Sha256::digest(body)));
         Self { method: method.to_string(), url, headers: lines, body_sha256 }
     }
 }

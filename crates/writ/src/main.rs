@@ -281,9 +281,13 @@ fn show(text: &str) -> ExitCode {
 }
 
 fn fail(text: &str) -> ExitCode {
+    fail_with(1, text)
+}
+
+fn fail_with(status: u8, text: &str) -> ExitCode {
     // If standard error is closed there is nobody to tell.
     let _closed = writeln!(stderr().lock(), "writ: {text}");
-    ExitCode::FAILURE
+    status.into()
 }
 
 async fn serve(flags: Flags, supervision: Supervision) -> ExitCode {
@@ -329,7 +333,7 @@ async fn dev(arguments: DevArguments) -> ExitCode {
         return fail(&error.to_string());
     }
     let greet = |text: &str| {
-        show(text);
+        let _ = show(text);
     };
     match server::commands::dev::run(arguments, greet).await {
         Ok(()) => ExitCode::SUCCESS,
@@ -338,22 +342,15 @@ async fn dev(arguments: DevArguments) -> ExitCode {
 }
 
 async fn dev_run(arguments: temporary::Arguments) -> ExitCode {
-    temporary::run(arguments).await.map_or_else(
-        |error| {
-            fail(&error.to_string());
-            error.status().into()
-        },
-        ExitCode::from,
-    )
+    temporary::run(arguments)
+        .await
+        .map_or_else(|error| fail_with(error.status(), &error.to_string()), ExitCode::from)
 }
 
 async fn backup(command: server::commands::backup::Command) -> ExitCode {
     match server::commands::backup::run(command, &cli::Environment::of_process()).await {
         Ok(text) => show(&text),
-        Err(error) => {
-            fail(&error.to_string());
-            error.exit().code().into()
-        }
+        Err(error) => fail_with(error.exit().code(), &error.to_string()),
     }
 }
 
@@ -382,9 +379,6 @@ async fn plan(arguments: cli::PlanArguments) -> ExitCode {
 fn exit_code(result: Result<cli::Exit, cli::Error>) -> ExitCode {
     match result {
         Ok(exit) => exit.code().into(),
-        Err(error) => {
-            fail(&error.to_string());
-            error.exit().code().into()
-        }
+        Err(error) => fail_with(error.exit().code(), &error.to_string()),
     }
 }

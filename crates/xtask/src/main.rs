@@ -49,7 +49,7 @@ fn plant() -> ExitCode {
 
 fn mutate(word: &str) -> ExitCode {
     let mut told = |line: &str| {
-        say(&[line.to_owned()], ExitCode::SUCCESS);
+        let _ = say(&[line.to_owned()], ExitCode::SUCCESS);
     };
     match xtask::mutate::run(&Workspace::here(), word, &mut told) {
         Ok(0) => ExitCode::SUCCESS,

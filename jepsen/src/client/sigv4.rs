@@ -1,7 +1,7 @@
 //! Signs requests with AWS Signature Version 4, independently of the product's implementation.
 
 use data_encoding::HEXLOWER;
-use hmac::{Hmac, Mac as _};
+use hmac::{Hmac, KeyInit as _, Mac as _};
 use sha2::{Digest as _, Sha256};
 use time::OffsetDateTime;
 

@@ -38,7 +38,7 @@ def follow(cluster, port):
     """Opens an `EventSource`, and returns its events."""
     env = {
         "PATH": os.environ["PATH"],
-        "NODE_PATH": programs.from_npm("eventsource@4.1.0"),
+        "NODE_PATH": programs.from_npm("eventsource@5.1.9"),
         "WRIT_API_KEY": create_api_key(cluster, "watcher", "writ:WatchChanges"),
     }
     with contextlib.ExitStack() as stack:

@@ -135,7 +135,7 @@ def test_a_deletion_of_a_thousand_keys_needs_the_permission_on_each(example, s3)
 def test_the_javascript_sdk_presigns_an_upload_with_metadata_and_an_acl(example, s3):
     public = {"StringEquals": {"s3:x-amz-acl": "public-read"}}
     user = example.site.user("browser", allow("s3:*"), deny("s3:PutObject", Condition=public))
-    packages = "@aws-sdk/client-s3@3.1184.0", "@aws-sdk/s3-request-presigner@3.1184.0"
+    packages = "@aws-sdk/client-s3@3.1203.0", "@aws-sdk/s3-request-presigner@3.1202.0"
     modules = os.pathsep.join(str(programs.from_npm(package)) for package in packages)
     for acl, status in ("private", 200), ("public-read", 403):
         upload = {"Bucket": "data", "Key": f"js-{acl}", "ACL": acl, "Metadata": {"user_id": "7"}}

@@ -41,7 +41,7 @@ def run_sdk(sdk, endpoint, variables):
     if imds.startswith("http://127.0.0.1:"):
         del env["AWS_EC2_METADATA_DISABLED"]
     if sdk == "javascript":
-        env["NODE_PATH"] = programs.from_npm("@aws-sdk/client-sts@3.1193.0")
+        env["NODE_PATH"] = programs.from_npm("@aws-sdk/client-sts@3.1200.0")
     return subprocess.run(
         SDKS[sdk], env=env, capture_output=True, text=True, timeout=COMMAND_SECONDS
     )

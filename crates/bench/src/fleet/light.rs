@@ -203,7 +203,7 @@ impl Host {
 }
 
 async fn dial(peer: NodeId, target: Target, events: mpsc::UnboundedSender<Event>) {
-    for session in 1.. {
+    for session in 1..=u64::MAX {
         let _ended = stream(peer, session, &target, &events).await;
         let _stopped = events.send(Event::Input(Input::PeerDown { peer, session }));
         tokio::time::sleep(REDIAL_AFTER).await;

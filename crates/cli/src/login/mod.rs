@@ -195,7 +195,7 @@ async fn obtain_code(
 
 fn random_token() -> Result<String, Error> {
     let mut bytes = [0; 32];
-    let filled = rustls::crypto::ring::default_provider().secure_random.fill(&mut bytes);
+    let filled = https::provider().secure_random.fill(&mut bytes);
     filled.map_err(|_| refused("the system's random source failed"))?;
     Ok(URL_SAFE_NO_PAD.encode(bytes))
 }

@@ -5,7 +5,7 @@
 use std::{ops::RangeInclusive, path::Path};
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use hmac::{Hmac, Mac as _};
+use hmac::{Hmac, KeyInit as _, Mac as _};
 use model::Secret;
 use sha2::Sha256;
 

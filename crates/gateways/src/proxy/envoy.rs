@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 
+use data_encoding::HEXLOWER;
 use prost::Message;
 use sha2::{Digest as _, Sha256};
 
@@ -76,7 +77,7 @@ impl CheckRequest {
         let secure = has("x-forwarded-proto", "https");
         let is_whole = has("x-envoy-auth-partial-body", "false");
         let whole = is_whole.then(|| [body, raw_body].concat());
-        let body_sha256 = whole.as_ref().map(|body| format!("{:x}", Sha256::digest(body)));
+        let body_sha256 = whole.as_ref().map(|body| HEXLOWER.encode(&Sha256::digest(body)));
         let mut request =
             ProxiedRequest { method, uri: path, headers, body_sha256, body: None, source, secure };
         request.body = whole.filter(|_| request.needs_body(&service));

@@ -16,6 +16,7 @@ mod uri;
 
 use std::net::IpAddr;
 
+use data_encoding::HEXLOWER;
 use sha2::{Digest as _, Sha256};
 
 pub use self::{
@@ -82,7 +83,7 @@ impl ProxiedRequest {
 
     /// Attaches a whole body.
     pub fn set_body(&mut self, body: &[u8]) {
-        self.body_sha256 = Some(format!("{:x}", Sha256::digest(body)));
+        self.body_sha256 = Some(HEXLOWER.encode(&Sha256::digest(body)));
         self.body = Some(body.to_vec());
     }
 

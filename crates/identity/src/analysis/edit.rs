@@ -166,8 +166,7 @@ impl Script {
         conflict::outcome(identity, account, resolve)?
             .filter(|(key, _)| ConflictKind::of(key.field.tag).has_preview())
             .ok_or(Error::NoSuchConflict { id: resolve.id })?;
-        let (draft, command) =
-            (Draft::of(identity, asked), Command::ResolveConflict(Resolve::clone(resolve)));
+        let (draft, command) = (Draft::of(identity, asked), Command::ResolveConflict(*resolve));
         let origin = (&draft.operator, &RequestContext::default(), now);
         let outcome = draft.call(origin, "", |_, ctx| crate::execute(identity, ctx, &command))?;
         let Outcome::Write { mut writes, reply: _ } = outcome else { return Ok(Self::default()) };

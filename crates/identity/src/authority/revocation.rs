@@ -7,6 +7,7 @@
 //! only for a token that has no version vector, or that counts as issued earlier than it was.
 
 use crdt::{covers, dominates};
+use data_encoding::HEXLOWER;
 use model::{AccountId, RoleName, Timestamp, UniqueId, UniqueIdKind};
 use sha2::{Digest as _, Sha256};
 use wire::{Message as _, v1};
@@ -228,6 +229,6 @@ fn subject_keys(
 
 /// A subject can be long, and can be an e-mail address, so a mark holds a hash of it.
 pub(crate) fn subject_hash(subject: &str) -> String {
-    let hash = format!("{:x}", Sha256::digest(subject));
+    let hash = HEXLOWER.encode(&Sha256::digest(subject));
     format!("{hash:.32}")
 }

@@ -35,17 +35,17 @@ impl Certificate {
 
     /// Whether another names itself as this one names its issuer. Signatures are not checked.
     pub(crate) fn is_issued_by(&self, issuer: &Self) -> bool {
-        self.0.tbs_certificate.issuer == issuer.0.tbs_certificate.subject
+        self.0.tbs_certificate().issuer() == issuer.0.tbs_certificate().subject()
     }
 
     /// The bits of its public key.
     pub(crate) fn public_bits(&self) -> &[u8] {
-        self.0.tbs_certificate.subject_public_key_info.subject_public_key.raw_bytes()
+        self.0.tbs_certificate().subject_public_key_info().subject_public_key.raw_bytes()
     }
 
     /// Returns the SHA-384 of its DER-encoded public key, in hexadecimal.
     pub(crate) fn key_hash(&self) -> Option<String> {
-        let key = self.0.tbs_certificate.subject_public_key_info.to_der().ok()?;
+        let key = self.0.tbs_certificate().subject_public_key_info().to_der().ok()?;
         Some(HEXLOWER.encode(&Sha384::digest(key)))
     }
 
@@ -56,12 +56,12 @@ impl Certificate {
 
     /// The last moment at which it is valid.
     pub(crate) fn expires(&self) -> Timestamp {
-        moment(self.0.tbs_certificate.validity.not_after)
+        moment(self.0.tbs_certificate().validity().not_after)
     }
 
     /// Whether it is valid at a time.
     pub(crate) fn is_valid_at(&self, now: Timestamp) -> bool {
-        let begins = moment(self.0.tbs_certificate.validity.not_before);
+        let begins = moment(self.0.tbs_certificate().validity().not_before);
         begins <= now && now <= self.expires()
     }
 }

@@ -135,18 +135,16 @@ impl KeyRing {
         plaintext: &[u8],
     ) -> Option<v1::Sealed> {
         let payload = Payload { msg: plaintext, aad: aad.as_bytes() };
-        let ciphertext = self.cipher(id)?.encrypt(Nonce::from_slice(&nonce), payload).ok()?;
+        let ciphertext = self.cipher(id)?.encrypt(&nonce.into(), payload).ok()?;
         Some(v1::Sealed { data_key: id, nonce: nonce.to_vec(), ciphertext })
     }
 
     /// Opens what was sealed with this `aad`. `None` if it was not, or the ring lacks the key.
     pub fn open(&self, aad: &str, sealed: &v1::Sealed) -> Option<Secret<Vec<u8>>> {
         let v1::Sealed { data_key, nonce, ciphertext } = sealed;
-        if nonce.len() != Self::NONCE_BYTES {
-            return None;
-        }
+        let nonce = Nonce::try_from(nonce.as_slice()).ok()?;
         let payload = Payload { msg: ciphertext, aad: aad.as_bytes() };
-        let plaintext = self.cipher(*data_key)?.decrypt(Nonce::from_slice(nonce), payload).ok()?;
+        let plaintext = self.cipher(*data_key)?.decrypt(&nonce, payload).ok()?;
         Some(Secret::new(plaintext))
     }
 }

@@ -5,7 +5,7 @@
 //! **Must not know:** whose a key is, how it is sealed.
 
 use model::{Secret, pem};
-use pkcs1::RsaPrivateKey;
+use pkcs1::RsaPrivateKeyRef;
 use rsa::pkcs1::DecodeRsaPrivateKey as _;
 use sec1::EcPrivateKey;
 use spki::der::{Decode, Encode, SecretDocument};
@@ -25,11 +25,11 @@ fn read<T>(text: &Secret<String>, of: impl FnOnce(Kind, &[u8]) -> Option<T>) -> 
         "RSA PRIVATE KEY" => of(Kind::Rsa, document.as_bytes()),
         "EC PRIVATE KEY" => of(Kind::Curve, document.as_bytes()),
         "PRIVATE KEY" => {
-            let info = pkcs8::PrivateKeyInfo::from_der(document.as_bytes()).ok()?;
+            let info = pkcs8::PrivateKeyInfoRef::from_der(document.as_bytes()).ok()?;
             if info.algorithm.oid == pkcs1::ALGORITHM_OID {
-                of(Kind::Rsa, info.private_key)
+                of(Kind::Rsa, info.private_key.as_bytes())
             } else if info.algorithm.oid == sec1::ALGORITHM_OID {
-                of(Kind::Curve, info.private_key)
+                of(Kind::Curve, info.private_key.as_bytes())
             } else {
                 None
             }
@@ -42,7 +42,7 @@ fn read<T>(text: &Secret<String>, of: impl FnOnce(Kind, &[u8]) -> Option<T>) -> 
 /// unencrypted RSA or elliptic-curve key in PEM, or an elliptic-curve key without its public half.
 pub(crate) fn public_bits(text: &Secret<String>) -> Option<Vec<u8>> {
     read(text, |kind, der| match kind {
-        Kind::Rsa => RsaPrivateKey::from_der(der).ok()?.public_key().to_der().ok(),
+        Kind::Rsa => RsaPrivateKeyRef::from_der(der).ok()?.public_key().to_der().ok(),
         Kind::Curve => EcPrivateKey::from_der(der).ok()?.public_key.map(<[u8]>::to_vec),
     })
 }
@@ -53,14 +53,14 @@ pub(crate) fn public_bits(text: &Secret<String>) -> Option<Vec<u8>> {
 pub(crate) fn decrypting(text: &Secret<String>) -> Option<Secret<Vec<u8>>> {
     read(text, |kind, der| {
         let decrypts = kind == Kind::Rsa
-            && is_short(&RsaPrivateKey::from_der(der).ok()?)
+            && is_short(&RsaPrivateKeyRef::from_der(der).ok()?)
             && rsa::PrivateKey::from_pkcs1_der(der).is_ok();
         decrypts.then(|| Secret::new(der.to_vec()))
     })
 }
 
 /// Whether a key's numbers are so short that to check them together takes a bounded time.
-fn is_short(key: &RsaPrivateKey<'_>) -> bool {
+fn is_short(key: &RsaPrivateKeyRef<'_>) -> bool {
     // A number of this type has no zeros in front.
     let bytes = |number: pkcs1::UintRef<'_>| number.as_bytes().len();
     let modulus = bytes(key.modulus);
@@ -125,17 +125,17 @@ mod tests {
     fn numbers_that_do_not_belong_together_decrypt_nothing() {
         let text = include_str!("../../testdata/certificate-1.pkcs1.key");
         let (_, document) = SecretDocument::from_pem(text).unwrap();
-        let good = RsaPrivateKey::from_der(document.as_bytes()).unwrap();
-        let decrypts = |key: RsaPrivateKey<'_>| {
+        let good = RsaPrivateKeyRef::from_der(document.as_bytes()).unwrap();
+        let decrypts = |key: RsaPrivateKeyRef<'_>| {
             let pem = SecretDocument::encode_msg(&key).unwrap();
             let pem = pem.to_pem("RSA PRIVATE KEY", Default::default()).unwrap();
             decrypting(&Secret::new(pem.to_string())).is_some()
         };
         let even = pkcs1::UintRef::new(&[1, 0, 0]).unwrap();
         assert!(decrypts(good.clone()));
-        assert!(!decrypts(RsaPrivateKey { prime1: good.prime2, ..good.clone() }));
-        assert!(!decrypts(RsaPrivateKey { private_exponent: good.exponent1, ..good.clone() }));
-        assert!(!decrypts(RsaPrivateKey { public_exponent: even, ..good }));
+        assert!(!decrypts(RsaPrivateKeyRef { prime1: good.prime2, ..good.clone() }));
+        assert!(!decrypts(RsaPrivateKeyRef { private_exponent: good.exponent1, ..good.clone() }));
+        assert!(!decrypts(RsaPrivateKeyRef { public_exponent: even, ..good }));
     }
 
     #[test]

@@ -68,8 +68,8 @@ impl RsaPublicKey {
     }
 
     fn parts(&self) -> Option<(&[u8], &[u8])> {
-        let SshRsaPublicKey { e, n } = self.0.key_data().rsa()?;
-        Some((n.as_positive_bytes()?, e.as_positive_bytes()?))
+        let key = self.0.key_data().rsa()?;
+        Some((key.n().as_bytes(), key.e().as_bytes()))
     }
 
     fn bits(&self) -> Option<usize> {
@@ -130,12 +130,9 @@ fn of_pem(text: &str) -> Option<PublicKey> {
         "RSA PUBLIC KEY" => document.as_bytes(),
         _ => return None,
     };
-    let key = pkcs1::RsaPublicKey::from_der(key).ok()?;
-    let number = |bytes: &[u8]| Mpint::from_positive_bytes(bytes).ok();
-    let data = SshRsaPublicKey {
-        e: number(key.public_exponent.as_bytes())?,
-        n: number(key.modulus.as_bytes())?,
-    };
+    let key = pkcs1::RsaPublicKeyRef::from_der(key).ok()?;
+    let number = |value: UintRef<'_>| Mpint::from_bytes(value.as_bytes()).ok();
+    let data = SshRsaPublicKey::new(number(key.public_exponent)?, number(key.modulus)?).ok()?;
     Some(PublicKey::new(KeyData::Rsa(data), ""))
 }
 

@@ -5,7 +5,7 @@
 //!
 //! **Must not know:** whose device it is, which codes were used.
 
-use hmac::{Hmac, Mac};
+use hmac::{Hmac, KeyInit as _, Mac};
 use model::{Secret, Timestamp};
 use sha1::Sha1;
 

@@ -3,6 +3,7 @@
 //! **Invariants.** Each directory name has at most two possible IAM names, so the index of IAM
 //! names serves its lookups. The profile holds the directory name if the two differ.
 
+use data_encoding::HEXLOWER;
 use model::{AccountId, GroupName, UniqueId, UserName, fold};
 use sha2::{Digest as _, Sha256};
 
@@ -74,6 +75,6 @@ fn hashed(kind: Kind, name: &str) -> String {
     };
     let words = name.split(|c: char| !c.is_ascii_alphanumeric());
     let start: String = words.filter(|it| !it.is_empty()).flat_map(|it| [it, "-"]).collect();
-    let hash = format!("{:x}", Sha256::digest(fold(name)));
+    let hash = HEXLOWER.encode(&Sha256::digest(fold(name)));
     format!("{start:.start_chars$}{hash:.HASH_DIGITS$}")
 }

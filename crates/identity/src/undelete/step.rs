@@ -5,6 +5,7 @@
 
 use std::collections::BTreeSet;
 
+use data_encoding::HEXLOWER;
 use model::{Timestamp, UniqueId};
 use sha2::{Digest as _, Sha256};
 use wire::v1::{self, BinCause};
@@ -115,7 +116,8 @@ impl<'a> Step<'a> {
         let (writes, hash) = (Writes::new(bin.account), Sha256::new_with_prefix(&shown.id));
         let mut step = Self { bin, ctx, command, shown, writes, entry, restricts: false, hash };
         let result = if command.linked.is_empty() { step.create() } else { step.link() };
-        step.shown.fingerprint = format!("{:.32x}", step.hash.finalize_reset());
+        let hash: [u8; 32] = step.hash.finalize_reset().into();
+        step.shown.fingerprint = HEXLOWER.encode(&hash[..16]);
         (step, result)
     }
 

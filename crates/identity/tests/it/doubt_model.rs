@@ -148,7 +148,7 @@ impl Model {
             }
             let [_, id, tag, qualifier] = words[..] else { return Some(None) };
             let slot = Key::new(owner.account, id.parse().ok()?, tag.parse().ok()?, qualifier);
-            (!removal.declares(Fact::Spares(slot.id))).then(|| Some(slot).filter(|_| counts(0)))
+            (!removal.declares(Fact::Spares(slot.id))).then(|| counts(0).then_some(slot))
         };
         giver.facts().filter_map(reached).collect()
     }

@@ -2,7 +2,7 @@
 //! serial number; `key1@3` is the code of the first thing that was made, which is a device, in the
 //! third step after that in which histories begin.
 
-use hmac::{Hmac, Mac};
+use hmac::{Hmac, KeyInit as _, Mac};
 use identity::{
     Command, Query, WithCode,
     credentials::mfa_device::{

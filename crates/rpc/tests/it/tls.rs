@@ -133,7 +133,11 @@ async fn who_dials_again_is_shown_no_certificates_and_is_known_as_before() {
 async fn settings(server: &Running, ca: &Ca) -> Vec<(u16, u32)> {
     let mut roots = RootCertStore::empty();
     roots.add(CertificateDer::from_pem_slice(ca.pem().as_bytes()).unwrap()).unwrap();
-    let mut tls = ClientConfig::builder().with_root_certificates(roots).with_no_client_auth();
+    let mut tls = ClientConfig::builder_with_provider(https::provider())
+        .with_safe_default_protocol_versions()
+        .unwrap()
+        .with_root_certificates(roots)
+        .with_no_client_auth();
     tls.alpn_protocols = vec![b"h2".to_vec()];
     let stream = TcpStream::connect(server.address).await.unwrap();
     let name = ANY_NODE.try_into().unwrap();

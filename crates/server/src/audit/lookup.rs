@@ -154,7 +154,7 @@ fn merge(lookup: &Lookup, mut cursor: Cursor, replies: Vec<(u32, Reply)>) -> Val
             let count = cursor.short_pages.entry(slowest).or_default();
             *count = count.saturating_add(1);
         }
-        let token = postcard::to_stdvec(&Cursor { from, ..cursor });
+        let token = postcard::to_vec(&Cursor { from, ..cursor });
         page["NextToken"] = BASE64URL_NOPAD.encode(&token.expect("numbers serialize")).into();
     }
     page["Events"] = events.into();

@@ -419,7 +419,7 @@ mod tests {
     async fn slow_issuers_of_an_account_keep_no_other_waiting() {
         let config = WebIdentity { private_addresses: true, ..WebIdentity::default() };
         let (mut verifier, (greedy, modest)) = (Verifier::new(&config).unwrap(), accounts());
-        verifier.fetcher.proxies = Matcher::builder().build();
+        verifier.fetcher.proxies = Matcher::builder().build_strict().unwrap();
         let asks = || verifier.account_asks.take_for(greedy);
         let held: Vec<_> = std::iter::repeat_with(asks).take(ASKS_PER_ACCOUNT_MAX).collect();
         assert!(held.iter().all(Option::is_some));

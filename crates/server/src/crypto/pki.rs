@@ -168,14 +168,14 @@ impl KeyEncryptionKey {
     fn seal(&self, aad: &[u8], plaintext: &[u8]) -> (Vec<u8>, Vec<u8>) {
         let nonce: [u8; NONCE_BYTES] = random::bytes();
         let payload = Payload { msg: plaintext, aad };
-        let sealed = self.cipher().encrypt(Nonce::from_slice(&nonce), payload);
+        let sealed = self.cipher().encrypt(&nonce.into(), payload);
         (nonce.to_vec(), sealed.expect("a key is far below AES-GCM-SIV's limit of 64 GiB"))
     }
 
     fn open(&self, aad: &[u8], nonce: &[u8], sealed: &[u8]) -> Option<Secret<Vec<u8>>> {
-        let nonce: &[u8; NONCE_BYTES] = nonce.try_into().ok()?;
+        let nonce = Nonce::try_from(nonce).ok()?;
         let payload = Payload { msg: sealed, aad };
-        self.cipher().decrypt(Nonce::from_slice(nonce), payload).ok().map(Secret::new)
+        self.cipher().decrypt(&nonce, payload).ok().map(Secret::new)
     }
 
     fn cipher(&self) -> Aes256GcmSiv {

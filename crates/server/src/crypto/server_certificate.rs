@@ -12,7 +12,6 @@ use std::{
 use model::Secret;
 use rustls::{
     ServerConfig,
-    crypto::ring,
     pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject as _},
 };
 use thiserror::Error;
@@ -102,7 +101,7 @@ fn load(chain: Vec<CertificateDer<'static>>, path: &Path) -> Result<Loaded, Cert
     let text = Secret::new(read(path)?);
     let key = PrivateKeyDer::from_pem_slice(text.expose().as_bytes())
         .map_err(|_| unusable(path, "expected an unencrypted PEM private key"))?;
-    let mut config = ServerConfig::builder_with_provider(Arc::new(ring::default_provider()))
+    let mut config = ServerConfig::builder_with_provider(https::provider())
         .with_safe_default_protocol_versions()
         .and_then(|config| config.with_no_client_auth().with_single_cert(chain.clone(), key))
         .map_err(|error| {

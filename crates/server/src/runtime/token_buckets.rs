@@ -59,7 +59,7 @@ impl<K: Clone + Eq + Hash> TokenBuckets<K> {
             (full_at_ns.saturating_sub(now_ns) <= burst_ns.saturating_sub(token_ns))
                 .then(|| full_at_ns.max(now_ns).saturating_add(token_ns * u64::from(count)))
         };
-        full_at_ns.fetch_update(Relaxed, Relaxed, take).is_ok()
+        full_at_ns.try_update(Relaxed, Relaxed, take).is_ok()
     }
 }
 

@@ -195,7 +195,7 @@ impl Authors {
                     author: event.author.clone(),
                     action: event.action.clone(),
                     at_ms: at.ms(),
-                    author_id: text(Some(principal).filter(|_| !event.author.is_empty())),
+                    author_id: text((!event.author.is_empty()).then_some(principal)),
                     group_id: text(group),
                 };
                 let key = [&author.part, &author.group_id, &author.author_id, &author.action];

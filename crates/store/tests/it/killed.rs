@@ -86,7 +86,7 @@ fn payload(lsn: u64) -> Vec<u8> {
 /// What the process to be killed does: it prints every number that was acknowledged.
 fn append_for_ever(dir: &Path) {
     let store = Store::open(dir).unwrap();
-    for lsn in store.last_lsn() + 1.. {
+    for lsn in store.last_lsn() + 1..=u64::MAX {
         let done = move |result: Result<store::Committed, Error>| {
             result.unwrap();
             // Past the test's capture of what is printed, a whole line at once.

@@ -3,6 +3,7 @@
 //! **Invariants.** Its path and query are built from the decoded values that the rules checked. It
 //! has no credential of the client, and every `x-amz-` header in it is signed.
 
+use data_encoding::HEXLOWER;
 use sha2::{Digest as _, Sha256};
 
 use super::{
@@ -57,7 +58,7 @@ impl StoreRequest {
 
     /// Replaces the body of a request of the node's own.
     pub(super) fn with_body(self, body: Vec<u8>) -> Self {
-        let payload_hash = format!("{:x}", Sha256::digest(&body));
+        let payload_hash = HEXLOWER.encode(&Sha256::digest(&body));
         let headers = vec![(CONTENT_SHA256.to_owned(), payload_hash.clone())];
         Self { headers, payload_hash, body, ..self }
     }

@@ -5,6 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use data_encoding::HEXLOWER;
 use policy::{Document, Source};
 use serde_json::Value;
 use sha2::{Digest as _, Sha256};
@@ -74,7 +75,7 @@ impl World<'_> {
         if all.is_empty() {
             String::new()
         } else {
-            format!("{name}{:x}", Sha256::digest(String::from_iter(all)))
+            format!("{name}{}", HEXLOWER.encode(&Sha256::digest(String::from_iter(all))))
         }
     }
 }

@@ -47,7 +47,7 @@ impl Views {
 
     /// `None` if there are none.
     pub(super) fn digest(&self) -> Option<&Digest> {
-        Some(&self.digest).filter(|_| !self.slots.is_empty())
+        (!self.slots.is_empty()).then_some(&self.digest)
     }
 }
 

@@ -72,6 +72,7 @@ pub(super) const ROUTES: &[Route] = routes! {
 };
 
 /// Returns the signed-in principal, or the response that leads to sign-in.
+#[expect(clippy::result_large_err, reason = "the caller sends the response at once")]
 pub(super) async fn identify(visit: &mut Visit) -> Result<Caller, Response> {
     let target = visit.head.uri.path_and_query().filter(|_| visit.head.method == Method::GET);
     let next = target.and_then(|it| local_page(it.as_str())).filter(|it| *it != "/console/");

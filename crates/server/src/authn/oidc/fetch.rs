@@ -297,7 +297,7 @@ mod tests {
         let own = listener.local_addr().unwrap();
         let mut fetcher = Fetcher::new(None, Addresses::Public).unwrap();
         for proxies in [Matcher::builder(), Matcher::builder().https(format!("http://{own}"))] {
-            fetcher.proxies = proxies.build();
+            fetcher.proxies = proxies.build_strict().unwrap();
             for host in ["localhost", "127.0.0.1", "2130706433", "[::ffff:127.0.0.1]"] {
                 let url = HttpsUrl::parse(&format!("https://{host}:{}/", own.port())).unwrap();
                 let result = fetcher.get(&url).await;

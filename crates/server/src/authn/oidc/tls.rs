@@ -21,7 +21,7 @@ use rustls::{
         danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier},
         verify_server_name,
     },
-    crypto::{CryptoProvider, verify_tls12_signature, verify_tls13_signature},
+    crypto::{verify_tls12_signature, verify_tls13_signature},
     pki_types::{CertificateDer, ServerName, UnixTime},
     server::ParsedCertificate,
 };
@@ -137,7 +137,12 @@ impl ServerCertVerifier for Handshake {
         own: &CertificateDer<'_>,
         signed: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, TlsError> {
-        verify_tls12_signature(message, own, signed, &provider().signature_verification_algorithms)
+        verify_tls12_signature(
+            message,
+            own,
+            signed,
+            &https::provider().signature_verification_algorithms,
+        )
     }
 
     fn verify_tls13_signature(
@@ -146,11 +151,16 @@ impl ServerCertVerifier for Handshake {
         own: &CertificateDer<'_>,
         signed: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, TlsError> {
-        verify_tls13_signature(message, own, signed, &provider().signature_verification_algorithms)
+        verify_tls13_signature(
+            message,
+            own,
+            signed,
+            &https::provider().signature_verification_algorithms,
+        )
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        provider().signature_verification_algorithms.supported_schemes()
+        https::provider().signature_verification_algorithms.supported_schemes()
     }
 }
 
@@ -186,13 +196,9 @@ fn check_leaf(
     verify_server_name(&ParsedCertificate::try_from(der)?, host)
 }
 
-fn provider() -> Arc<CryptoProvider> {
-    Arc::new(rustls::crypto::ring::default_provider())
-}
-
 /// What looks for a chain to one of these; `None` if there are none.
 fn verifier(roots: RootCertStore) -> Option<Arc<WebPkiServerVerifier>> {
-    WebPkiServerVerifier::builder_with_provider(Arc::new(roots), provider()).build().ok()
+    WebPkiServerVerifier::builder_with_provider(Arc::new(roots), https::provider()).build().ok()
 }
 
 /// Whether what a host sent leads to one that the verifier knows, is for the host and in time.

@@ -13,14 +13,14 @@
 //!
 //! **Must not know:** signatures, whose keys these are.
 
-use cbc::cipher::{BlockDecryptMut, KeyIvInit, block_padding::NoPadding};
+use cbc::cipher::{BlockModeDecrypt, KeyIvInit, block_padding::NoPadding};
 use identity::iam::saml_provider::DecryptionKey;
 use ring::aead::{AES_128_GCM, AES_256_GCM, Aad, Algorithm, LessSafeKey, Nonce, UnboundKey};
 use rsa::{
     PrivateKey, oaep::DecryptingKey, pkcs1::DecodeRsaPrivateKey as _, sha2::Sha256,
     traits::RandomizedDecryptor as _,
 };
-use sha1_oaep::Sha1;
+use sha1::Sha1;
 use uppsala::{Document, NodeId};
 use zeroize::Zeroizing;
 
@@ -162,10 +162,10 @@ fn gcm(algorithm: &'static Algorithm, key: &[u8], text: &[u8]) -> Option<Vec<u8>
 }
 
 /// The last byte says how long the padding is; what is in it is anything (XML Encryption, 5.2).
-fn cbc<D: BlockDecryptMut + KeyIvInit>(key: &[u8], text: &[u8]) -> Option<Vec<u8>> {
+fn cbc<D: BlockModeDecrypt + KeyIvInit>(key: &[u8], text: &[u8]) -> Option<Vec<u8>> {
     let (first, text) = text.split_at_checked(BLOCK_BYTES)?;
     let decryptor = D::new_from_slices(key, first).ok()?;
-    let mut plain = decryptor.decrypt_padded_vec_mut::<NoPadding>(text).ok()?;
+    let mut plain = decryptor.decrypt_padded_vec::<NoPadding>(text).ok()?;
     let padding = usize::from(*plain.last()?);
     let length = plain.len().checked_sub(padding)?;
     (1..=BLOCK_BYTES).contains(&padding).then(|| plain.truncate(length))?;

@@ -12,6 +12,7 @@ use std::{
 };
 
 use crdt::{Dot, NodeId, VersionVector, advance, covers, dominates};
+use data_encoding::HEXLOWER;
 use futures_util::{StreamExt as _, stream::FuturesUnordered};
 use identity::merge::conflict::{Review, ReviewedWrite};
 use node::{Input, Node, Role, RosterEntry};
@@ -299,6 +300,6 @@ impl Unshared {
     /// Returns a hash of the transactions. It is whole, because the replica chooses the input.
     pub(crate) fn id(&self) -> String {
         let hashes = self.encoded.iter().map(Sha256::digest);
-        format!("{:x}", hashes.fold(Sha256::new(), Sha256::chain_update).finalize())
+        HEXLOWER.encode(&hashes.fold(Sha256::new(), Sha256::chain_update).finalize())
     }
 }

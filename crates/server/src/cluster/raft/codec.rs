@@ -23,15 +23,15 @@ pub(crate) enum CodecError {
 }
 
 pub(crate) fn encode<T: Serialize>(value: &T) -> Result<Vec<u8>, CodecError> {
-    postcard::to_extend(value, vec![FORMAT]).map_err(|_| CodecError::Encode)
+    let mut bytes = vec![FORMAT];
+    postcard::to_extend(value, &mut bytes).map_err(|_| CodecError::Encode)?;
+    Ok(bytes)
 }
 
 pub(crate) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, CodecError> {
     match bytes.split_first() {
         Some((&FORMAT, body)) => {
-            let (value, rest) =
-                postcard::take_from_bytes(body).map_err(|_| CodecError::Malformed)?;
-            if rest.is_empty() { Ok(value) } else { Err(CodecError::Malformed) }
+            postcard::from_bytes_exact(body).map_err(|_| CodecError::Malformed)
         }
         Some(_) | None => Err(CodecError::Format),
     }

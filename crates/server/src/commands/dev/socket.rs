@@ -23,7 +23,7 @@ pub(super) type Reply = Result<Vec<u8>, String>;
 
 pub(super) fn reply(result: Result<impl Serialize, impl ToString>) -> Reply {
     let value = result.map_err(|error| error.to_string())?;
-    postcard::to_stdvec(&value).map_err(|error| error.to_string())
+    postcard::to_vec(&value).map_err(|error| error.to_string())
 }
 
 /// Returns the socket's name for the canonical directory of a node or a cluster.
@@ -81,7 +81,7 @@ async fn exchange<O: DeserializeOwned, F: Future<Output = Reply>>(
 }
 
 async fn send(stream: &mut UnixStream, message: &impl Serialize) -> io::Result<()> {
-    stream.write_all(&postcard::to_stdvec(message).map_err(io::Error::other)?).await?;
+    stream.write_all(&postcard::to_vec(message).map_err(io::Error::other)?).await?;
     stream.shutdown().await
 }
 

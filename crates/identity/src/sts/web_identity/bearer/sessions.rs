@@ -2,6 +2,7 @@
 //!
 //! **Invariants.** Two subjects of one provider never share a name, and none has a visitor's.
 
+use data_encoding::HEXLOWER;
 use model::{
     AccountId, Credential, OidcProviderName, RoleName, Secret, SessionName, Timestamp, UniqueIdKind,
 };
@@ -94,5 +95,5 @@ pub(super) fn caller(source: Entity, principal: Principal, session: Session) -> 
 }
 
 fn hashed(bytes: &[u8]) -> String {
-    format!("{:x}", Sha256::digest(bytes))
+    HEXLOWER.encode(&Sha256::digest(bytes))
 }

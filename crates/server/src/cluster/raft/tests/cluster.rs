@@ -179,7 +179,7 @@ impl Raft for Lossy {
     ) -> Result<Response<v1::ProposeReply>, Status> {
         let reply = self.inner.propose(request).await?;
         let left = |left: usize| left.checked_sub(1);
-        match self.lose.fetch_update(Ordering::SeqCst, Ordering::SeqCst, left) {
+        match self.lose.try_update(Ordering::SeqCst, Ordering::SeqCst, left) {
             Ok(_) => Err(Status::unavailable("lost on the way")),
             Err(_) => Ok(reply),
         }
