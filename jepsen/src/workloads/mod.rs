@@ -194,7 +194,7 @@ impl<'a> Workloads<'a> {
             // These clients stay with one node, so that a paused node cannot block them all.
             Workload::Local => self.local_round(nodes[client % nodes.len()].host).await,
             Workload::Wait => self.wait_round().await,
-            Workload::Session => self.session_round().await,
+            Workload::Session => self.session_round(self.any_writer(), self.any_writer()).await,
             Workload::Revocation => self.revocation_round().await,
             Workload::Race => self.race_round().await,
             Workload::Name => self.name_round().await,

@@ -80,6 +80,7 @@ impl Workloads<'_> {
         progress.reach(Phase::Holding).await;
         // A round ends at its first failure, which the history has recorded.
         tokio::join!(
+            self.session_rounds_on_every_path(),
             join_all(cast.overdue.iter().map(|overdue| self.overdue_round(overdue, progress))),
             join_all(cast.shift.iter().map(|shift| self.work(shift, progress))),
             join_all(cast.escalations.iter().map(|escalation| self.escalate(escalation))),

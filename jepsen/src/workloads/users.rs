@@ -57,12 +57,20 @@ impl Workloads<'_> {
         Ok(())
     }
 
+    /// Moves a session from each writer to each other one. An effect overtakes its cause only on a
+    /// few paths through a partial partition, and rounds with random writers often miss them.
+    pub(super) async fn session_rounds_on_every_path(&self) {
+        let writers = self.run.cluster.writers();
+        let paths = writers.iter().flat_map(|from| writers.iter().map(move |to| (*from, *to)));
+        let moves = paths.filter(|(from, to)| from != to);
+        join_all(moves.map(|(from, to)| self.session_round(from, to))).await;
+    }
+
     /// Moves a session between nodes. Readers without a token look for an effect without its cause.
-    pub(super) async fn session_round(&self) -> Result<()> {
+    pub(super) async fn session_round(&self, from: Host, to: Host) -> Result<()> {
         let run = self.run;
-        let cause = Call::add(&run.unique("cause")).send(run, self.any_writer()).await?;
-        let effect =
-            Call::add(&run.unique("effect")).after(&cause).send(run, self.any_writer()).await?;
+        let cause = Call::add(&run.unique("cause")).send(run, from).await?;
+        let effect = Call::add(&run.unique("effect")).after(&cause).send(run, to).await?;
         let observe = async |host| {
             if Call::read(&effect.key).send(run, host).await?.is_true {
                 Call::read(&cause.key).send(run, host).await?;
