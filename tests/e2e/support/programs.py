@@ -24,7 +24,7 @@ SYSTEM_CACHE = Path("/var/cache/writ-programs")
 ADVICE = {
     "apt-get": "install your distribution's package {}",
     "micromamba": "install micromamba, or run `conda install -c conda-forge {}`",
-    "npm": "sudo apt-get install npm",
+    "npm": "install Node.js 26 or later, with npm",
 }
 
 
