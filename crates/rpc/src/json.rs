@@ -211,7 +211,7 @@ mod tests {
             the field `user` appears twice at line 1 column 42
             `subject`: multiple fields provided for oneof 'holder' at line 1 column 41
             `subject`: unrecognized field name 'usr' at line 1 column 18
-            `duration_seconds`: out of range integral type conversion attempted at line 1 column 23
+            `duration_seconds`: number too small to fit in target type at line 1 column 23
             `duration_seconds`: expected integer value at line 1 column 24
             `duration_seconds`: invalid digit found in string at line 1 column 25
             `reason`: invalid type: integer `7`, expected a string at line 1 column 12
