@@ -11,5 +11,9 @@ for (const type of ["cursor", "message", "error"]) {
     console.log(JSON.stringify({ type, id, code, arn: data && JSON.parse(data).arn }));
   });
 }
-// A lost event fails the test, which would otherwise wait for ever.
-setTimeout(() => process.exit(1), 60_000).unref();
+// A lost event fails the test, which would otherwise wait for ever. The timer also keeps the
+// process alive while the source waits to reconnect.
+const deadline = setTimeout(() => process.exit(1), 60_000);
+source.addEventListener("error", () => {
+  if (source.readyState === EventSource.CLOSED) clearTimeout(deadline);
+});
