@@ -3,6 +3,7 @@
 import contextlib
 import json
 import os
+import socket
 import threading
 import time
 import urllib.error
@@ -83,6 +84,8 @@ def test_helm_install_and_its_notes_give_a_working_cluster(figures):
     notes = sh(f"helm install writ {CHART}").split("NOTES:")[1]
     sh("\n".join(line for line in notes.splitlines() if line.startswith("    ")))
     use_key((Path.home() / "root.env").read_text())
+    # kube-proxy routes a Service only some time after its pods are ready.
+    eventually(lambda: socket.create_connection((f"writ.{DOMAIN}", 7400), 5).close(), seconds=15)
     caller = boto3.client("sts", endpoint_url=f"http://writ.{DOMAIN}:7400").get_caller_identity()
     figures["helm install to first answer"] = f"{time.monotonic() - started:.1f} s"
     assert caller["Account"] == "123456789012"
