@@ -19,6 +19,7 @@ mod restrictions;
 mod retention;
 mod step;
 pub(crate) mod twins;
+mod undecided;
 
 use model::{AccountId, UniqueId};
 

@@ -1,7 +1,8 @@
 //! Removes the bin's entries after 30 days, or sooner if an account has too many.
 //!
 //! **Invariants.** An entry stays as long as a deletion that it concerns. So a wrong clock can lose
-//! a deletion, but not the revocation of one of its parts.
+//! a deletion, but not the revocation of one of its parts. An entry also stays while it is
+//! unstable or an open conflict needs it, so a late decision allows no more than an early one.
 
 use std::collections::BTreeSet;
 
@@ -9,7 +10,10 @@ use crdt::Write;
 use model::{AccountId, Credential, KeyRef, Timestamp, UniqueId, UniqueIdKind};
 use wire::{Message as _, v1};
 
-use super::bin::{self, Bin, Topic};
+use super::{
+    bin::{self, Bin, Topic},
+    undecided,
+};
 use crate::{Ctx, Error, Identity, Outcome, Reply};
 
 const RETAIN_MS: u64 = 30 * 86_400_000;
@@ -35,29 +39,35 @@ struct Stored {
     bytes: usize,
     /// For a deletion, the markers of the entries that concern it.
     related: Option<Vec<UniqueId>>,
+    is_stable: bool,
 }
 
 /// Returns the next entries to remove, if there are any.
 pub fn expired(identity: &Identity, account: AccountId, now: Timestamp) -> Option<ExpiredEntries> {
-    let all = stored(identity, account);
+    let (all, bin) = (stored(identity, account), Bin::new(identity, account));
     let is_old = |id| bin::written_ms(id).is_none_or(|at_ms| at_ms + RETAIN_MS < now.ms());
     let bytes = |id| Some(all.get(all.binary_search_by_key(&id, |it| it.id).ok()?)?.bytes);
-    let (mut visited, mut needed, mut keys) = (BTreeSet::new(), BTreeSet::new(), Vec::new());
+    let (mut visited, mut needed, mut due) = (BTreeSet::new(), BTreeSet::new(), Vec::new());
     let (mut deletions, mut removals) = (0, 0);
-    for entry in all.iter().rev() {
+    // An unstable entry displaces none, because a node that lacks it may still rely on older ones.
+    let (stable, unstable): (Vec<_>, Vec<_>) = all.iter().rev().partition(|it| it.is_stable);
+    for entry in stable.iter().chain(&unstable) {
         let Some(related) = &entry.related else { continue };
         let markers = related.iter().filter(|marker| visited.insert(**marker));
         let ids = markers.flat_map(|marker| identity.index().sources(account, *marker));
         deletions += ids.filter(|id| needed.insert(*id)).filter_map(bytes).sum::<usize>();
-        keys.extend((deletions > DELETIONS_BYTES_MAX || is_old(entry.id)).then_some(&entry.key));
+        let is_due = deletions > DELETIONS_BYTES_MAX || is_old(entry.id);
+        due.extend((is_due && entry.is_stable).then_some(*entry));
     }
-    for entry in all.iter().rev().filter(|it| it.related.is_none() && !needed.contains(&it.id)) {
+    for entry in stable.iter().filter(|it| it.related.is_none() && !needed.contains(&it.id)) {
         removals += entry.bytes;
         let is_due = removals > REMOVALS_BYTES_MAX || is_old(entry.id);
-        keys.extend(
-            (is_due && !is_alias(Bin::new(identity, account), entry)).then_some(&entry.key),
-        );
+        due.extend((is_due && !is_alias(bin, entry)).then_some(*entry));
     }
+    due.first()?;
+    let names = unstable.iter().filter_map(|it| Some(addresses(&it.key)?.1.to_owned()));
+    let held = undecided::entries(bin, names.collect());
+    let mut keys = Vec::from_iter(due.iter().filter(|it| !held.contains(&it.id)).map(|it| &it.key));
     keys.sort();
     let keys: Vec<_> = keys.into_iter().take(BATCH_MAX).cloned().collect();
     (!keys.is_empty()).then_some(ExpiredEntries { account, keys })
@@ -92,14 +102,21 @@ fn is_alias(bin: Bin<'_>, entry: &Stored) -> bool {
 fn stored(identity: &Identity, account: AccountId) -> Vec<Stored> {
     let (prefix, mut all) = (bin::prefix(account), Vec::new());
     for (key, sides) in identity.state().range(&prefix) {
-        let value = sides.iter().find_map(|side| side.value.as_deref());
-        let Some((value, parsed)) = value.zip(KeyRef::from_bytes(&key).ok()) else { continue };
-        let related = parsed.qualifier.split_once(' ').map(|(id, name)| {
+        let side = sides.iter().find_map(|side| Some((side.value.as_deref()?, side.dot)));
+        let Some(((value, dot), parsed)) = side.zip(KeyRef::from_bytes(&key).ok()) else {
+            continue;
+        };
+        let related = addresses(&key).map(|(id, name)| {
             let topics = [Topic::Holder, Topic::Target, Topic::Life].into_iter();
             topics.flat_map(|topic| [id, name].map(|it| topic.marker(account, it))).collect()
         });
         let (id, bytes) = (parsed.id, value.len() + OVERHEAD_BYTES);
-        all.push(Stored { key, id, bytes, related });
+        all.push(Stored { key, id, bytes, related, is_stable: identity.doubts().is_stable(&dot) });
     }
     all
+}
+
+/// Returns the id and the name of the entity that an entry deletes.
+fn addresses(key: &[u8]) -> Option<(&str, &str)> {
+    KeyRef::from_bytes(key).ok()?.qualifier.split_once(' ')
 }

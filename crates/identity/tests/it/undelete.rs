@@ -474,6 +474,7 @@ fn subject(history: &mut History, entity: &str) -> Subject {
 }
 
 fn expire(history: &mut History, now: Timestamp) {
+    run(history, "collect");
     while let Some(entries) = undelete::expired(&history.replicas[0].identity, name(ACCOUNT), now) {
         let command = Command::ExpireDeletions(entries);
         history.execute(0, &history.caller(0, "tf"), &command).unwrap_err();

@@ -55,6 +55,13 @@ pub(super) const MUTATIONS: &[Mutation] = &[
         caught_by: "-p identity --test it race::crowds::",
     },
     Mutation {
+        name: "the bin drops a revocation that an open conflict needs",
+        file: "crates/identity/src/undelete/undecided.rs",
+        from: "found.extend(raced.map(|entry| entry.id));",
+        to: "found.extend(raced.map(|entry| entry.id).take(0));",
+        caught_by: CASES,
+    },
+    Mutation {
         name: "a replacement skips deleted members",
         file: "crates/identity/src/directory/provision.rs",
         from: "DELETED_MEMBERS_MAX: usize = 2_000",

@@ -44,7 +44,7 @@ use crate::{
 };
 
 /// A call reaches at least so many deleted entities of one name.
-const NAMESAKES_MAX: usize = 16;
+pub(crate) const NAMESAKES_MAX: usize = 16;
 /// The most members that a replacement adds again. They must fit into its transaction.
 pub(crate) const MEMBERS_MAX: usize = 500;
 

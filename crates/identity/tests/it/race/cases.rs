@@ -10,13 +10,26 @@ use policy::analysis::Analyzer;
 
 use super::{
     Subjects,
-    decisions::{HEAL, SETTLE},
+    decisions::{EXPIRE, HEAL, SETTLE},
     nodes::LAGGING,
     plan::Plan,
     run,
     world::World,
 };
 use crate::history::{BEGIN_SECS, made_key};
+
+#[test]
+fn each_case_has_its_right_answer_if_its_conflicts_outlast_the_bins_30_days() {
+    let (world, mut failed) = (World::new(), Vec::new());
+    for (text, expected) in cases().filter(|(text, _)| text.contains(HEAL)) {
+        let plan = text.replacen(HEAL, EXPIRE, 1).parse().unwrap();
+        let wrong = wrong_answers(&world, &plan, expected);
+        if !wrong.is_empty() {
+            failed.push(format!("{plan}\n  {wrong:?}"));
+        }
+    }
+    assert!(failed.is_empty(), "{}", failed.join("\n"));
+}
 
 #[test]
 fn each_case_has_its_right_answer_also_after_garbage_collection() {

@@ -6,12 +6,16 @@ use identity::{Identity, Page};
 use model::{KeyRef, UniqueIdKind};
 
 use super::{
-    nodes::{heal, start},
-    world::{BASE, World},
+    nodes::{Node, heal, start},
+    world::{BASE, BASE_BARRIER, World},
 };
+use crate::undelete::is_entry;
 
-/// One node makes the calls while another disables `adm`. An administrator then rejects every cause.
-fn rejected(world: &World, calls: &str) -> Identity {
+/// A moment after the calls of each history.
+const LATER: u64 = 10_000;
+
+/// One node makes the calls while another disables `adm`.
+fn raced(world: &World, calls: &str) -> [Node; 3] {
     let mut nodes = start(&" | a<b".parse().unwrap(), &world.base);
     let mut moment = BASE.len() as u64;
     for (at, call) in calls.split("; ").map(|call| (1, call)).chain([(0, "DisableUser adm")]) {
@@ -19,7 +23,13 @@ fn rejected(world: &World, calls: &str) -> Identity {
         world.operate((at, &mut nodes[at]), (&[], &[]), call, moment);
     }
     heal(&mut nodes);
-    world.decide(&mut nodes[0], "Reject *", moment + 1);
+    nodes
+}
+
+/// An administrator rejects every cause of that race.
+fn rejected(world: &World, calls: &str) -> Identity {
+    let mut nodes = raced(world, calls);
+    world.decide(&mut nodes[0], "Reject *", LATER);
     nodes[0].identity.clone()
 }
 
@@ -53,6 +63,34 @@ fn reject_restores_no_revoked_policy_of_a_name_that_was_deleted_often() {
                 assert_eq!(items(&control, "job"), usize::from(earlier <= 15));
             }
         }
+    }
+}
+
+#[test]
+fn the_bin_counts_the_deletions_of_a_name_until_its_conflicts_are_resolved() {
+    let world = World::new();
+    let entries = |node: &Node| {
+        let all = node.identity.state().range(&[]);
+        all.filter(|(key, sides)| is_entry(key) && sides[0].value.is_some()).count()
+    };
+    for author in ["", "sub!"] {
+        let history = repeated(0..40, &format!("CreateUser ci; {author}DeleteUser ci"))
+            + "CreateUser ci; PutUserPolicy ci job allow:s3:*; adm!ScimDeleteUser ci; \
+               DeleteUserPolicy ci job";
+        let (mut nodes, mut barrier) = (raced(&world, &history), BASE_BARRIER + 1);
+        // Nothing is stable yet, so another node may know of a conflict that this one does not.
+        let before = entries(&nodes[1]);
+        world.expire(&mut nodes[1], LATER);
+        let unstable = entries(&nodes[1]);
+
+        world.age(&mut nodes, &mut barrier, LATER);
+        world.decide(&mut nodes[0], "Reject *", LATER);
+        assert_eq!(items(&nodes[0].identity, "job"), 0, "by {author}");
+        assert_eq!(unstable, before, "by {author}");
+
+        world.decide(&mut nodes[0], "Keep *", LATER);
+        world.age(&mut nodes, &mut barrier, LATER);
+        assert_eq!(entries(&nodes[0]), 0, "by {author}");
     }
 }
 

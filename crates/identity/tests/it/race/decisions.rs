@@ -6,8 +6,9 @@
 use identity::{
     Caller, Command, Outcome, Page, execute,
     merge::conflict::cause::{self, Decision, ResolveConflicts},
+    undelete,
 };
-use model::Credential;
+use model::{Credential, Timestamp};
 use wire::v1;
 
 use super::{
@@ -15,12 +16,14 @@ use super::{
     plan::{Plan, Rng, Step},
     world::{World, entropy},
 };
-use crate::history::root;
+use crate::history::{BEGIN_SECS, root};
 
 /// The step in which every node receives all transactions.
 pub(super) const HEAL: &str = "Heal -";
 /// The same, and they become stable.
 pub(super) const SETTLE: &str = "Settle -";
+/// The same, and the leader then removes the bin's entries as it would a year later.
+pub(super) const EXPIRE: &str = "Expire -";
 
 /// A decision, with the calls that its preview listed.
 pub(super) struct Previewed {
@@ -56,7 +59,7 @@ impl World {
                 for batch in plan.batches() {
                     let command =
                         ResolveConflicts::new(group.1, decision, previewed.clone(), batch);
-                    self.resolve(node, &caller, command, moment);
+                    self.write(node, &caller, &Command::ResolveConflicts(command.into()), moment);
                 }
             }
             let cause = cause.filter(|_| node.log.len() > logged);
@@ -65,12 +68,20 @@ impl World {
         previews
     }
 
-    fn resolve(&self, node: &mut Node, caller: &Caller, batch: ResolveConflicts, moment: u64) {
+    /// Removes the bin's entries that are due in a year.
+    pub(super) fn expire(&self, node: &mut Node, moment: u64) {
+        let (account, then) = (self.root.account, Timestamp::from_secs(BEGIN_SECS + 365 * 86_400));
+        let leader = Caller { credential: Credential::Node(1), ..root(account) };
+        while let Some(entries) = undelete::expired(&node.identity, account, then) {
+            self.write(node, &leader, &Command::ExpireDeletions(entries), moment);
+        }
+    }
+
+    fn write(&self, node: &mut Node, caller: &Caller, command: &Command, moment: u64) {
         let Node { identity, log, .. } = node;
-        let (command, entropy) =
-            (Command::ResolveConflicts(Box::new(batch)), entropy(moment << 32 | log.len() as u64));
+        let entropy = entropy(moment << 32 | log.len() as u64);
         let Ok(Outcome::Write { writes, .. }) =
-            execute(identity, &self.ctx(caller, moment, &entropy), &command)
+            execute(identity, &self.ctx(caller, moment, &entropy), command)
         else {
             return;
         };

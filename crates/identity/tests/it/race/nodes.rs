@@ -13,7 +13,7 @@ use model::{Timestamp, UniqueId, fold};
 use wire::transaction::Transaction;
 
 use super::{
-    decisions::{HEAL, Previewed, SETTLE, is_decision},
+    decisions::{EXPIRE, HEAL, Previewed, SETTLE, is_decision},
     held::Held,
     plan::{Plan, Step},
     reencryption::{STEP, reencrypt},
@@ -187,6 +187,7 @@ impl World {
                 Step::Pull(to, from) => pull(&mut nodes, *to, *from),
                 Step::Call(_, call) if call == HEAL => heal(&mut nodes),
                 Step::Call(_, call) if call == SETTLE => settle(&mut nodes, &mut number),
+                Step::Call(_, call) if call == EXPIRE => self.age(&mut nodes, &mut number, moment),
                 Step::Call(at, call) if is_decision(call) => {
                     previews.extend(self.decide(&mut nodes[*at], call, moment))
                 }
@@ -236,6 +237,13 @@ impl World {
             collected,
             last_writer,
         }
+    }
+
+    /// Makes the step [`EXPIRE`].
+    pub(super) fn age(&self, nodes: &mut [Node; 3], number: &mut u64, moment: u64) {
+        settle(nodes, number);
+        self.expire(&mut nodes[0], moment);
+        settle(nodes, number);
     }
 
     fn assert_converged(&self, plan: &Plan, first: &Identity, others: [&Identity; 3]) {
