@@ -46,7 +46,11 @@ struct Stored {
 pub fn expired(identity: &Identity, account: AccountId, now: Timestamp) -> Option<ExpiredEntries> {
     let (all, bin) = (stored(identity, account), Bin::new(identity, account));
     let is_old = |id| bin::written_ms(id).is_none_or(|at_ms| at_ms + RETAIN_MS < now.ms());
-    let bytes = |id| Some(all.get(all.binary_search_by_key(&id, |it| it.id).ok()?)?.bytes);
+    // Each deletion counts in its own turn, so the older ones of a name displace no newer one.
+    let bytes = |id| {
+        let entry = all.get(all.binary_search_by_key(&id, |it| it.id).ok()?)?;
+        (entry.is_stable && entry.related.is_none()).then_some(entry.bytes)
+    };
     let (mut visited, mut needed, mut due) = (BTreeSet::new(), BTreeSet::new(), Vec::new());
     let (mut deletions, mut removals) = (0, 0);
     // An unstable entry displaces none, because a node that lacks it may still rely on older ones.
@@ -55,6 +59,7 @@ pub fn expired(identity: &Identity, account: AccountId, now: Timestamp) -> Optio
         let Some(related) = &entry.related else { continue };
         let markers = related.iter().filter(|marker| visited.insert(**marker));
         let ids = markers.flat_map(|marker| identity.index().sources(account, *marker));
+        deletions += entry.bytes;
         deletions += ids.filter(|id| needed.insert(*id)).filter_map(bytes).sum::<usize>();
         let is_due = deletions > DELETIONS_BYTES_MAX || is_old(entry.id);
         due.extend((is_due && entry.is_stable).then_some(*entry));

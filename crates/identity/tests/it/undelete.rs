@@ -352,6 +352,30 @@ fn many_removals_displace_each_other_and_no_deletion() {
 }
 
 #[test]
+fn many_deletions_of_one_name_displace_only_the_oldest_and_only_once_they_are_stable() {
+    let reuse_name = |history: &mut History, times| {
+        for _ in 0..times {
+            run(history, "root CreateUser ci");
+            (0..7).for_each(|number| put_padded(history, "ci", &format!("big{number}")));
+            run(history, "tf Deprovision ci");
+        }
+    };
+    let mut history = after("sync");
+    history.is_large = true;
+    run(&mut history, DISMANTLE);
+    reuse_name(&mut history, 1);
+    run(&mut history, "collect");
+    reuse_name(&mut history, 40);
+    let own = &history.replicas[0].identity;
+    assert_eq!(undelete::expired(own, name(ACCOUNT), Timestamp::from_ms(0)), None);
+
+    expire(&mut history, Timestamp::from_ms(0));
+    let entries = history.replicas[0].identity.state().range(&[]).filter(|it| is_entry(&it.0));
+    let bytes: usize = entries.filter_map(|(_, it)| Some(it[0].value.as_ref()?.len())).sum();
+    assert!((31 << 20..=32 << 20).contains(&bytes), "{bytes}");
+}
+
+#[test]
 fn an_entity_that_is_too_large_to_keep_is_still_deleted() {
     let mut history = after("sync");
     history.is_large = true;
