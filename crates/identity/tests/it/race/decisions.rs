@@ -73,7 +73,9 @@ impl World {
         let (account, then) = (self.root.account, Timestamp::from_secs(BEGIN_SECS + 365 * 86_400));
         let leader = Caller { credential: Credential::Node(1), ..root(account) };
         while let Some(entries) = undelete::expired(&node.identity, account, then) {
+            let logged = node.log.len();
             self.write(node, &leader, &Command::ExpireDeletions(entries), moment);
+            assert!(node.log.len() > logged, "the node refused the expiry");
         }
     }
 
@@ -109,8 +111,9 @@ impl Plan {
             let pull = Step::Pull(node, (node + 1 + rng.below(2) as usize) % 3);
             self.steps.splice(at..at, [pull, step(&mut rng, node)]);
         }
+        let settle = if seed.is_multiple_of(3) { EXPIRE } else { SETTLE };
         for _ in 0..rng.below(3) {
-            self.steps.push(Step::Call(0, rng.of(&[HEAL, SETTLE]).to_owned()));
+            self.steps.push(Step::Call(0, rng.of(&[HEAL, settle]).to_owned()));
             for node in 0..=rng.below(2) as usize {
                 self.steps.push(step(&mut rng, node));
             }
