@@ -150,22 +150,33 @@ impl Workloads<'_> {
         Ok(())
     }
 
-    /// Decides on each cause that doubts the job's calls. The operator overrides only the rotation.
+    /// Decides on each cause that doubts the job's calls or the service's deletion. The operator
+    /// overrides only the rotation.
     async fn decide(&self, incident: &Incident, host: Host) -> Result<(), Failure> {
         let run = self.run;
         let ask = async |operation: &str, body: Json| {
             run.send(host, &Request::json(&format!("/v1/{operation}"), &body)).await
         };
-        let is_own = |cause: &&Json| {
+        let lists_job = |cause: &Json| {
             texts(&cause["doubted_calls"], "author")
                 .iter()
                 .any(|arn| arn.rsplit('/').next() == Some(&incident.job.0))
         };
+        // If the deletion arrives after a decision, its cause no longer lists the job's call.
+        let may_be_own = |cause: &&Json| {
+            lists_job(cause)
+                || incident.story == Story::RejectedAndDeleted
+                    && texts(&cause["doubted_calls"], "action") == ["DeleteUser"]
+        };
         let causes = ask("ListConflictCauses", json!({"max_items": 1000})).await?.field("causes");
-        for cause in causes.as_array().into_iter().flatten().filter(is_own) {
+        for cause in causes.as_array().into_iter().flatten().filter(may_be_own) {
             let decision = if incident.story.keeps() { "keep" } else { "reject" };
             let mut body = json!({"id": cause["id"], "decision": decision});
             let preview = ask("PreviewConflictCause", body.clone()).await?;
+            let names = texts(&preview.field("items"), "name");
+            if !lists_job(cause) && !names.contains(&incident.service) {
+                continue;
+            }
             let keys = texts(&preview.field("cause")["changes"], "action");
             if incident.story.keeps() && keys.iter().any(|action| action.ends_with("(not found)")) {
                 continue;

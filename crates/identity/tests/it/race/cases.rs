@@ -5,7 +5,7 @@ use identity::{
     analysis::DecisionPreview,
     merge::conflict::cause::{self, Decision},
 };
-use model::Timestamp;
+use model::{Timestamp, UniqueIdKind};
 use policy::analysis::Analyzer;
 
 use super::{
@@ -112,6 +112,25 @@ fn a_preview_of_keeping_an_undelete_shows_the_narrower_policy_of_the_old_entity(
     }
     let text = format!("{documents:?}");
     assert!(text.contains("ec2:*") && !text.contains("s3:*"), "{text}");
+}
+
+#[test]
+fn a_deletion_that_arrives_after_reject_withholds_the_key_and_needs_a_second_reject() {
+    let world = World::new();
+    for heal in [HEAL, SETTLE] {
+        for (then, conflicts) in [("", "+conflicts"), ("; a Reject *", "-conflicts")] {
+            let plan = format!(
+                " | b CreateAccessKey bob; a {SETTLE}; b adm!DeleteAccessKey bob #key; \
+                 a DeleteAccessKey adm key2; a<b; b DeleteUser bob; a Reject *; a {heal}{then}"
+            );
+            let (plan, expected) =
+                (plan.parse().unwrap(), format!("-Authenticates(new); {conflicts}"));
+            assert_eq!(wrong_answers(&world, &plan, &expected), [""; 0], "{plan}");
+            let merged = world.race(&plan).merged;
+            let bob = merged.id_of_name(world.root.account, UniqueIdKind::User, "bob");
+            assert_eq!(bob.is_some(), then.is_empty(), "{plan}");
+        }
+    }
 }
 
 #[test]
