@@ -162,7 +162,7 @@ impl Workloads<'_> {
                 .iter()
                 .any(|arn| arn.rsplit('/').next() == Some(&incident.job.0))
         };
-        // If the deletion arrives after a decision, its cause no longer lists the job's call.
+        // If the deletion arrives after a decision, its cause lists only that deletion.
         let may_be_own = |cause: &&Json| {
             lists_job(cause)
                 || incident.story == Story::RejectedAndDeleted
