@@ -1,8 +1,9 @@
 //! The rules that follow from the shape of Kubernetes' resources,
 //! `arn:aws:kubernetes:::CLUSTER/NAMESPACE/GROUP/RESOURCE[:SUBRESOURCE]/NAME`.
 //!
-//! A list or a watch returns each object in full, and `deletecollection` deletes each. So a `Deny`
-//! that protects one object also refuses a request for a collection that may hold the object.
+//! A list or a watch returns each object in full, `deletecollection` deletes each, and a `create`
+//! does not name its object. So a `Deny` that protects one object also refuses a request for a
+//! collection that may hold the object.
 //!
 //! **Invariants.** Only a `Deny` is compared with a collection's members. An `Allow` must match the
 //! request's own resource.
@@ -24,11 +25,58 @@ pub(crate) const SENSITIVE_SUBRESOURCES: [&str; 5] =
     ["attach", "exec", "portforward", "proxy", "*"];
 
 /// Each action on a collection, with the action that it performs on every member.
-pub(crate) const ON_COLLECTIONS: [(&str, &str); 3] = [
+pub(crate) const ON_COLLECTIONS: [(&str, &str); 4] = [
     ("kubernetes:list", "kubernetes:get"),
     ("kubernetes:watch", "kubernetes:get"),
     ("kubernetes:deletecollection", "kubernetes:delete"),
+    (CREATE, CREATE),
 ];
+/// It never spans namespaces.
+pub(crate) const CREATE: &str = "kubernetes:create";
+
+/// The built-in kinds that have no namespace, by group. A review does not distinguish their
+/// requests from a request for all namespaces, so every other kind counts as having one.
+const WITHOUT_NAMESPACE: [(&str, &[&str]); 13] = [
+    (
+        "admissionregistration.k8s.io",
+        &[
+            "mutatingadmissionpolicies",
+            "mutatingadmissionpolicybindings",
+            "mutatingwebhookconfigurations",
+            "validatingadmissionpolicies",
+            "validatingadmissionpolicybindings",
+            "validatingwebhookconfigurations",
+        ],
+    ),
+    ("apiextensions.k8s.io", &["customresourcedefinitions"]),
+    ("apiregistration.k8s.io", &["apiservices"]),
+    ("certificates.k8s.io", &["certificatesigningrequests", "clustertrustbundles"]),
+    ("core", &["componentstatuses", "namespaces", "nodes", "persistentvolumes"]),
+    ("flowcontrol.apiserver.k8s.io", &["flowschemas", "prioritylevelconfigurations"]),
+    ("metrics.k8s.io", &["nodes"]),
+    ("networking.k8s.io", &["ingressclasses", "ipaddresses", "servicecidrs"]),
+    ("node.k8s.io", &["runtimeclasses"]),
+    (RBAC, &["clusterrolebindings", "clusterroles"]),
+    ("resource.k8s.io", &["deviceclasses", "resourceslices"]),
+    ("scheduling.k8s.io", &["priorityclasses"]),
+    (
+        "storage.k8s.io",
+        &[
+            "csidrivers",
+            "csinodes",
+            "storageclasses",
+            "volumeattachments",
+            "volumeattributesclasses",
+        ],
+    ),
+];
+
+/// Returns the group and the resource of each kind that certainly has no namespace.
+pub(crate) fn kinds_without_namespace() -> impl Iterator<Item = (&'static str, &'static str)> {
+    WITHOUT_NAMESPACE
+        .into_iter()
+        .flat_map(|(group, kinds)| kinds.iter().map(move |it| (group, *it)))
+}
 
 /// Two names that no policy mentions. A pattern that matches both matches every name.
 const STRANGERS: [&str; 2] = ["\u{1}", "\u{2}\u{3}\u{4}"];
@@ -125,9 +173,10 @@ impl<'a> Members<'a> {
         let (mut shape, mut context) = (Vec::new(), request.context.clone());
         let text = |text: String| text.chars().map(Slot::Char).collect::<Vec<_>>();
         shape.extend(text(format!("{PREFIX}{cluster}/{namespace}")));
-        // An empty namespace means all namespaces, or a kind that has none. A review does not say
-        // which, so the rule covers only the kind whose contents are secret.
-        if (namespace, group, resource) == ("", "core", "secrets") {
+        if namespace.is_empty()
+            && !equals(request.action, CREATE)
+            && !kinds_without_namespace().any(|kind| kind == (group, resource))
+        {
             shape.push(Slot::Run { without: &['/', ':'] });
             context.insert_unknown("kubernetes:namespace");
         }

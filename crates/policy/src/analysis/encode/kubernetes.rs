@@ -57,19 +57,30 @@ impl Encoder<'_> {
         if is_action == Literal::FALSE {
             return is_action;
         }
-        let secrets = ["core", "secrets"].map(|part| Vec::from_iter(Step::chars(part)));
-        let [core, secrets] = &secrets;
-        let all_namespaces =
-            self.matches(RESOURCE, [object([&[], core, secrets, &[Step::ANYTHING]])]);
         let all_names = self.matches(RESOURCE, [object([&[SEGMENT], &[SEGMENT], &[SEGMENT], &[]])]);
         let [with_name, without_name] = [false, true].map(|name| {
             let [one, all] = [false, true]
                 .map(|namespace| self.may_deny_member(statement, Open { namespace, name }));
+            if one == all {
+                return one;
+            }
+            let all_namespaces = self.spans_namespaces();
             self.choose(all_namespaces, all, one)
         });
         let protects = self.choose(all_names, without_name, with_name);
         let is_object = self.matches(RESOURCE, [any_object()]);
         self.formula.all(&[is_action, is_object, protects])
+    }
+
+    fn spans_namespaces(&mut self) -> Literal {
+        let text = |text: &str| Vec::from_iter(Step::chars(text));
+        let without = kubernetes::kinds_without_namespace()
+            .map(|(group, kind)| object([&[], &text(group), &text(kind), &[Step::ANYTHING]]));
+        let has_none = self.matches(RESOURCE, without);
+        let is_empty =
+            self.matches(RESOURCE, [object([&[], &[SEGMENT], &[SEGMENT], &[Step::ANYTHING]])]);
+        let creates = self.matches(ACTION, [Glob::literal(kubernetes::CREATE)]);
+        self.formula.all(&[is_empty, !has_none, !creates])
     }
 
     fn may_deny_member(&mut self, statement: &Statement, open: Open) -> Literal {

@@ -394,6 +394,7 @@ pub(crate) const KUBERNETES: Theme = Theme {
         "/n/core/pods/s",
         "/n/core/pods/xx",
         "//core/pods/",
+        "//core/nodes/",
         "/n/core/pods:exec/s",
         "/n/core/pods:log/s",
         "/n/*/pods/s",

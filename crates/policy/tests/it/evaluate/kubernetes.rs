@@ -29,6 +29,12 @@ fn a_deny_on_an_object_refuses_the_collections_that_may_hold_it() {
         * */core/secrets/* list dev/core/pods/ no
         * *:exec/* list /core/secrets/ no
         * kube-system/* list /core/secrets/ yes
+        * kube-system/* list /core/configmaps/ yes
+        * kube-system/* watch /example.com/widgets/ yes
+        * kube-system/* create /example.com/widgets/ no
+        create dev/core/pods/web create dev/core/pods/ yes
+        create dev/core/pods/web create dev/core/pods:exec/web no
+        get dev/core/pods/web create dev/core/pods/ no
         * kube-system/* list /core/nodes/ no";
     for line in table.lines().skip(1) {
         let words: Vec<&str> = line.split_whitespace().collect();
