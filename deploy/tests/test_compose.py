@@ -82,7 +82,7 @@ def test_the_readme_tour_works():
 
 
 @pytest.mark.parametrize("url", [BALANCER, f"http://{NODES[0]}"])
-def test_policies_see_the_clients_address_and_ignore_its_forwarded_header(url):
+def test_policies_see_the_clients_address_and_never_the_one_in_its_forwarded_header(url):
     root = boto3.client("iam", endpoint_url=f"{BALANCER}/~all/")
     name = f"port-{urllib.parse.urlsplit(url).port}"
     # Connections to a published port come from the network's gateway.
@@ -93,10 +93,16 @@ def test_policies_see_the_clients_address_and_ignore_its_forwarded_header(url):
     root.put_user_policy(UserName=name, PolicyName="address", PolicyDocument=policy)
     key = root.create_access_key(UserName=name)["AccessKey"]
     user = boto3.Session(key["AccessKeyId"], key["SecretAccessKey"]).client("iam", endpoint_url=url)
+    assert user.list_users()["Users"]
     user.meta.events.register(
         "before-send", lambda request, **_: request.headers.update({"X-Forwarded-For": "192.0.2.1"})
     )
-    assert user.list_users()["Users"]
+    # The balancer overwrites the header. To a node, the client looks like an unlisted proxy.
+    if url == BALANCER:
+        assert user.list_users()["Users"]
+    else:
+        with pytest.raises(user.exceptions.ClientError, match="AccessDenied"):
+            user.list_users()
 
 
 def test_every_dashboard_query_returns_data(load, figures):

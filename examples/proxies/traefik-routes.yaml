@@ -8,6 +8,11 @@ http:
       # forwardAuth cannot add a header to its own request only. The last step keeps the key from
       # the backend.
       middlewares: [add-key, ask-writ, remove-key]
+    # A signature covers the body, so Writ must get that too.
+    signed:
+      rule: HeaderRegexp(`Authorization`, `^AWS4-`) || QueryRegexp(`X-Amz-Signature`, `.`)
+      service: shop
+      middlewares: [add-key, ask-writ-with-body, remove-key]
   middlewares:
     add-key:
       headers:
@@ -17,9 +22,17 @@ http:
           X-Forwarded-Host: ""
           X-Forwarded-Method: ""
           X-Forwarded-Uri: ""
+          X-Forwarded-Content-Length: ""
     ask-writ:
       forwardAuth:
         address: http://127.0.0.1:7400/v1/forward-auth/shop
+        trustForwardHeader: true
+        authResponseHeaders: [X-Writ-Principal]
+    ask-writ-with-body:
+      forwardAuth:
+        address: http://127.0.0.1:7400/v1/forward-auth/with-body/shop
+        forwardBody: true
+        maxBodySize: 1048576
         trustForwardHeader: true
         authResponseHeaders: [X-Writ-Principal]
     remove-key:

@@ -94,10 +94,10 @@ pub struct Check {
     /// Print the verdict without the matching statements, which is fastest.
     #[arg(long, conflicts_with = "explain")]
     pub verdict_only: bool,
-    /// Treat each resource key that is neither in --context nor in --absent as unknown.
+    /// The default: a key that is neither in --context nor in --absent is unknown.
     #[arg(long)]
     pub strict: bool,
-    /// A condition key that the resource lacks; a final * covers a prefix (repeatable).
+    /// A condition key that the request lacks; a final * covers a prefix (repeatable).
     #[arg(long, value_name = "KEY")]
     pub absent: Vec<String>,
     /// A file with the resource's policy.

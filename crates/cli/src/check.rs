@@ -51,7 +51,7 @@ pub(crate) async fn run(
         resource_policy: resource_policy.unwrap_or_default(),
         resource_account: arguments.resource_account.unwrap_or_default(),
         request: None,
-        strict: arguments.strict,
+        strict: Some(true),
         absent: arguments.absent,
         unknown: Vec::new(),
     };
@@ -108,7 +108,16 @@ pub(crate) fn render(reply: &CheckReply) -> (String, Exit) {
     if let Some(explanation) = &reply.explanation {
         explain(&mut text, explanation);
     }
-    (text, exit)
+    (text + &remedy(&reply.undeclared_keys), exit)
+}
+
+/// Returns a line for each key that the node lacked.
+pub(crate) fn remedy(keys: &[String]) -> String {
+    let remedy = |key: &String| {
+        let key = key.escape_debug();
+        format!("  unknown: {key} (add --context {key}=VALUE or --absent {key})\n")
+    };
+    keys.iter().map(remedy).collect()
 }
 
 /// Which statement, and where it stands.

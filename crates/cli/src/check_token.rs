@@ -31,10 +31,10 @@ pub struct CheckTokenArguments {
     /// Also decide the action on this ARN, and explain the verdict.
     #[arg(long)]
     resource: Option<String>,
-    /// A condition key and its value (repeatable). Other resource keys are unknown.
+    /// A condition key and its value (repeatable). Other keys are unknown.
     #[arg(long, value_name = "KEY=VALUE", value_parser = parse_pair)]
     context: Vec<(String, String)>,
-    /// A condition key that the resource lacks; a final * covers a prefix (repeatable).
+    /// A condition key that the request lacks; a final * covers a prefix (repeatable).
     #[arg(long, value_name = "KEY")]
     absent: Vec<String>,
     /// The output format.
@@ -55,7 +55,7 @@ pub(crate) async fn run(
         action,
         resource: resource.clone().unwrap_or_else(|| "*".to_owned()),
         context: group(context),
-        strict: true,
+        strict: Some(true),
         absent,
         explain: true,
         ..CheckRequest::default()

@@ -12,7 +12,7 @@ use wire::v1::{CheckRequest, PlanKind, PlanRequest};
 use crate::{
     Common, Environment, Exit, Output,
     arguments::parse_pair,
-    check::{group, with_arn},
+    check::{group, remedy, with_arn},
     exit::Error,
     options::Format,
     session::{Session, request},
@@ -37,7 +37,7 @@ pub struct PlanArguments {
     /// `text[]` (repeatable).
     #[arg(long = "type", value_name = "COLUMN=TYPE", value_parser = parse_pair)]
     types: Vec<(String, String)>,
-    /// A resource condition key that no row has (repeatable).
+    /// A condition key that no row has; a final * covers a prefix (repeatable).
     #[arg(long, value_name = "KEY")]
     absent: Vec<String>,
     /// A condition key that is equal for all rows, and its value (repeatable).
@@ -91,6 +91,7 @@ pub async fn plan(
     if !reply.error_code.is_empty() {
         return Err(Error::Refused(Status::not_found(reply.error_message)));
     }
+    output.progress(&remedy(&reply.undeclared_keys))?;
     let kind = match reply.kind() {
         PlanKind::All => "all",
         PlanKind::Conditional => "conditional",

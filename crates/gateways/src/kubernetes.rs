@@ -10,7 +10,9 @@ use serde_json::{Value, json};
 
 use crate::{
     Context, InvalidField, NAME_BYTES_MAX, Permission, Question, TEXT_BYTES_MAX, Verdict, entry,
+    is_of_other_service,
     json::{self, Field},
+    lacking,
 };
 
 const TOKEN_BYTES_MAX: usize = 32 << 10;
@@ -21,6 +23,8 @@ const SESSION_KEYS_MAX: usize = 100;
 const AUTHENTICATED_GROUP: &str = "writ:authenticated";
 const PRINCIPAL_EXTRA: &str = "writ/principal";
 const SESSION_EXTRA: &str = "writ/session";
+/// The attributes of an object, in the order of its ARN. Each is a condition key.
+const PARTS: [&str; 5] = ["namespace", "group", "resource", "subresource", "name"];
 
 /// The name of a Kubernetes cluster, as given to `aws eks get-token --cluster-name`.
 #[derive(Clone, Copy, Debug)]
@@ -119,6 +123,14 @@ pub struct AccessReview {
     envelope: Envelope,
     /// The question; `None` if the user's name is not an ARN.
     pub question: Option<Question>,
+    /// True if the question has all keys of the user's credential, from a token review.
+    pub has_credential: bool,
+}
+
+/// Returns true if a review that omits a key, which is in lower case, shows that it is absent.
+pub fn shows_absence(key: &str) -> bool {
+    key.strip_prefix("kubernetes:").is_some_and(|name| PARTS.contains(&name))
+        || is_of_other_service(key, "kubernetes")
 }
 
 impl AccessReview {
@@ -130,7 +142,8 @@ impl AccessReview {
         let spec = root.get("spec")?;
         let mut permission = permission(&spec, cluster)?;
         let (user, extra) = (spec.get("user")?.text_or_empty(TEXT_BYTES_MAX)?, spec.get("extra")?);
-        let principal = match extra.get(PRINCIPAL_EXTRA)?.items(1)?.first() {
+        let reviewed = extra.get(PRINCIPAL_EXTRA)?.items(1)?;
+        let principal = match reviewed.first() {
             Some(principal) => principal.text(TEXT_BYTES_MAX)?.to_owned(),
             None => user.to_owned(),
         };
@@ -139,18 +152,19 @@ impl AccessReview {
             permission.context.push(key.map_err(|_| item.invalid("is not from a token review"))?);
         }
         let question = user.starts_with("arn:").then_some(Question { principal, permission });
-        Ok(Self { envelope, question })
+        Ok(Self { envelope, question, has_credential: !reviewed.is_empty() })
     }
 
     /// Renders a verdict. An implicit deny leaves the decision to the next authorizer.
-    pub fn render(&self, verdict: Verdict) -> Value {
+    pub fn render(&self, verdict: Verdict, lacked_keys: &[String]) -> Value {
         let cause = match verdict {
             Verdict::Allow => "a Writ policy allows",
             Verdict::ExplicitDeny => "a Writ policy denies",
             Verdict::ImplicitDeny => "no Writ policy allows",
         };
         let reason = self.question.as_ref().map(|Question { permission, .. }| {
-            format!("{cause} {} on {}", permission.action, permission.resource)
+            let Permission { action, resource, context: _ } = permission;
+            format!("{cause} {action} on {resource}{}", lacking(lacked_keys))
         });
         self.envelope.reply(json!({
             "allowed": verdict == Verdict::Allow,
@@ -173,7 +187,7 @@ fn permission(spec: &Field<'_>, cluster: ClusterId<'_>) -> Result<Permission, In
     let (object, path) = (spec.get("resourceAttributes")?, spec.get("nonResourceAttributes")?);
     let attributes = match (object.present(), path.present()) {
         (Some(object), None) => {
-            for name in ["namespace", "group", "resource", "subresource", "name"] {
+            for name in PARTS {
                 let (separator, value) =
                     match (name, object.get(name)?.text_or_empty(TEXT_BYTES_MAX)?) {
                         ("group", "") => ('/', "core"),

@@ -1,9 +1,12 @@
 //! What is known about a request: condition keys and their values.
 //!
 //! **Invariants.** Keys compare without case, by [`model::fold`], as the tags do whose keys are in
-//! them. A key without a value is absent.
+//! them. A key without a value is absent, unless a rule makes it unknown. In a
+//! [strict](Context::strict) context, that is the default.
 //!
 //! **Must not know:** which keys exist, or what they mean.
+
+use std::ptr;
 
 use model::fold;
 
@@ -31,6 +34,8 @@ pub struct Context {
     hashes: Vec<u32>,
     /// The rules for keys without an entry. The last one that covers a key applies.
     defaults: Vec<Omitted>,
+    /// In a strict context: the keys that are absent, and not unknown, if no rule covers them.
+    shown: Option<[Shown; 2]>,
     /// The unknown keys of which some values are certain.
     partial: Vec<Partial>,
 }
@@ -41,9 +46,28 @@ enum Omitted {
     UnknownUnder(String),
     /// A key, or a prefix with a final `*`.
     Absent(String),
-    ResourceKeysUnknown,
     GroupsUnknown,
 }
+
+/// Selects the keys, in lower case, that a request would show if it had them. Their omission
+/// therefore proves their absence.
+#[derive(Clone, Copy, Debug)]
+pub struct Shown(pub fn(&str) -> bool);
+
+impl Shown {
+    /// The node has read the whole request.
+    pub const ALL: Self = Self(|_| true);
+    /// The node knows only the keys that a caller has passed on.
+    pub const NOTHING: Self = Self(|_| false);
+}
+
+impl PartialEq for Shown {
+    fn eq(&self, other: &Self) -> bool {
+        ptr::fn_addr_eq(self.0, other.0)
+    }
+}
+
+impl Eq for Shown {}
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Partial {
@@ -61,6 +85,13 @@ impl Context {
     /// A context without keys.
     pub fn new() -> Self {
         Self::default()
+    }
+
+    /// Returns a context in which a key without a value is unknown, unless it is `shown` by the
+    /// principal or by the request, or is in `absent`. There, a final `*` covers a prefix.
+    pub fn strict<'a>(shown: [Shown; 2], absent: impl Iterator<Item = &'a str>) -> Self {
+        let defaults = absent.map(|pattern| Omitted::Absent(fold(pattern))).collect();
+        Self { defaults, shown: Some(shown), ..Self::new() }
     }
 
     /// Returns an empty context with room for so many keys.
@@ -131,9 +162,7 @@ impl Context {
     /// those that it has.
     pub fn insert_unknown_under(&mut self, prefix: &str) {
         let prefix = fold(prefix);
-        self.values.retain(|(key, _)| !key.starts_with(&prefix));
-        self.hashes = self.values.iter().map(|(key, _)| hash(key.as_bytes())).collect();
-        self.partial.retain(|partial| !partial.key.starts_with(&prefix));
+        self.remove(|key, _| key.starts_with(&prefix));
         self.defaults.push(Omitted::UnknownUnder(prefix));
     }
 
@@ -165,11 +194,17 @@ impl Context {
         self.defaults.push(Omitted::Absent(fold(pattern)));
     }
 
-    /// Makes each resource key unknown that has no value and is not in `absent`, where a final `*`
-    /// covers a prefix. All other rules take precedence.
-    pub fn make_strict<'a>(&mut self, absent: impl IntoIterator<Item = &'a str>) {
-        let absent = absent.into_iter().map(|pattern| Omitted::Absent(fold(pattern)));
-        self.defaults.splice(..0, [Omitted::ResourceKeysUnknown].into_iter().chain(absent));
+    /// As [`Self::assume_absent`], but also for the keys that were set to be unknown.
+    pub fn declare_absent(&mut self, pattern: &str) {
+        let folded = fold(pattern);
+        self.remove(|key, value| *value == ContextValue::Unknown && covers(&folded, key));
+        self.defaults.push(Omitted::Absent(folded));
+    }
+
+    fn remove(&mut self, is_removed: impl Fn(&str, &ContextValue) -> bool) {
+        self.values.retain(|(key, value)| !is_removed(key, value));
+        self.hashes = self.values.iter().map(|(key, _)| hash(key.as_bytes())).collect();
+        self.partial.retain(|partial| !is_removed(&partial.key, &ContextValue::Unknown));
     }
 
     /// Returns the certain and the possible values of a folded key that is a list of several.
@@ -183,22 +218,22 @@ impl Context {
         }
     }
 
-    /// Returns true if a folded key is unknown only because the context is strict.
-    pub(crate) fn is_undeclared(&self, key: &str) -> bool {
-        self.place(key).is_err() && self.rule_for(key) == Some(&Omitted::ResourceKeysUnknown)
+    /// Returns true if a folded key is unknown.
+    pub fn is_unknown(&self, key: &str) -> bool {
+        self.get_folded(key) == Some(&ContextValue::Unknown)
     }
 
     fn omitted(&self, key: &str) -> Option<&ContextValue> {
-        (!matches!(self.rule_for(key)?, Omitted::Absent(_))).then_some(&ContextValue::Unknown)
-    }
-
-    fn rule_for(&self, key: &str) -> Option<&Omitted> {
-        self.defaults.iter().rev().find(|rule| match rule {
+        let rule = self.defaults.iter().rev().find(|rule| match rule {
             Omitted::UnknownUnder(prefix) => key.starts_with(prefix),
             Omitted::Absent(pattern) => covers(pattern, key),
-            Omitted::ResourceKeysUnknown => facts::is_of_resource(key),
             Omitted::GroupsUnknown => facts::is_of_groups(key),
-        })
+        });
+        let is_absent = match rule {
+            Some(rule) => matches!(rule, Omitted::Absent(_)),
+            None => self.shown?.iter().any(|Shown(shows)| shows(key)),
+        };
+        (!is_absent).then_some(&ContextValue::Unknown)
     }
 
     /// What a key holds, `None` if it is absent.
@@ -257,6 +292,23 @@ mod tests {
         assert_eq!(context.get("aws:UserName"), Some(&ContextValue::Unknown));
         context.insert_many("AWS:USERNAME", Vec::<String>::new());
         assert_eq!(context.get("aws:UserName"), None);
+    }
+
+    #[test]
+    fn a_strict_context_takes_a_key_as_absent_only_if_it_is_shown_or_declared() {
+        let shown = [Shown(|key| key == "a:shown"), Shown::NOTHING];
+        let mut context = Context::strict(shown, ["A:Tag/*", "a:exact"].into_iter());
+        context.insert_unknown("a:tag/contested");
+        context.insert_unknown("b:declared");
+        context.insert("b:given", "1");
+        context.declare_absent("B:*");
+        for key in ["a:shown", "a:tag/x", "a:exact", "b:declared"] {
+            assert_eq!(context.get(key), None, "{key}");
+        }
+        for key in ["aws:sourceip", "a:exactly", "a:tag/contested"] {
+            assert!(context.is_unknown(key), "{key}");
+        }
+        assert_eq!(context.get("b:given"), Some(&ContextValue::Known(vec!["1".to_owned()])));
     }
 
     #[test]

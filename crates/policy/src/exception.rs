@@ -37,8 +37,10 @@ pub fn needs_resource_policy(action: &str, resource: &str) -> bool {
 }
 
 /// Returns true if the resource's policy is a role's trust policy for this action.
-pub(crate) fn is_assumption(action: &str, resource: &str) -> bool {
-    needs_resource_policy(action, resource) && resource.split(':').nth(2) == Some("iam")
+pub fn is_assumption(action: &str, resource: &str) -> bool {
+    TRUSTED_ACTIONS.iter().any(|trusted| equals(action, trusted))
+        && resource.split(':').nth(2) == Some("iam")
+        && needs_resource_policy(action, resource)
 }
 
 pub(crate) fn equals(text: &str, lower_case: &str) -> bool {

@@ -45,6 +45,8 @@ pub struct Explanation {
     pub contested_policies: Vec<SourceLabel>,
     /// The condition keys that such statements ask for and whose values are contested or unknown.
     pub contested_keys: Vec<String>,
+    /// The reason for a refusal that no policy could change, as a sentence.
+    pub preclusion: Option<&'static str>,
 }
 
 /// Other values of condition keys with which a request would be allowed.
@@ -80,6 +82,7 @@ impl Explanation {
             near_misses: Vec::new(),
             contested_policies: Vec::new(),
             contested_keys: Vec::new(),
+            preclusion: None,
         }
     }
 }
@@ -128,6 +131,7 @@ pub fn explain(layers: &Layers, request: &Request<'_>) -> Explanation {
         near_misses,
         contested_policies,
         contested_keys,
+        preclusion: None,
         decision: trail.into_decision(),
     }
 }
@@ -332,17 +336,14 @@ impl<'a> Search<'a> {
             }
         }
         if any || !asked.is_empty() {
-            let named = document.context_keys().into_iter();
+            let (named, context) = (document.context_keys().into_iter(), self.request.context);
             keys.extend(
-                named
-                    .filter(|(key, _)| any && self.is_unknown(key) || asked.contains(key.as_str())),
+                named.filter(|(key, _)| {
+                    any && context.is_unknown(key) || asked.contains(key.as_str())
+                }),
             );
         }
         concerns
-    }
-
-    fn is_unknown(&self, key: &str) -> bool {
-        self.request.context.get_folded(key) == Some(&ContextValue::Unknown)
     }
 
     /// How a document writes its keys; nothing once the steps are used up.

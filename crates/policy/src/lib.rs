@@ -83,14 +83,14 @@ pub use access::{Grant, examples, grants};
 pub use bearing::{Bearing, always_allows, bearing, bears_on, keys_read};
 pub use budget::DECISION_STEPS_MAX;
 pub use compiled::{Compiled, Extended, RequestLayers};
-pub use context::{Context, ContextValue};
+pub use context::{Context, ContextValue, Shown};
 pub use document::{Document, DocumentKind};
 pub use error::{Flaw, ParseError, Position, Problem};
 pub use evaluate::{
     Decision, Layer, Layers, MatchedStatement, Outcome, Request, Source, SourceLabel, Step,
     Verdict, evaluate, evaluate_granted,
 };
-pub use exception::{needs_no_permission, needs_resource_policy};
+pub use exception::{is_assumption, needs_no_permission, needs_resource_policy};
 pub use explain::{Change, Explanation, NEAR_CHANGES_MAX, NEAR_MISSES_MAX, NearMiss, explain};
 pub use lint::{
     ClaimReview, Finding, Severity, Upload, lint, lint_upload, lint_upload_with, lint_with,

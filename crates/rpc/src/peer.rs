@@ -76,11 +76,13 @@ pub fn identify<T, N>(
     })
 }
 
-/// In a call's extensions: the client that a trusted proxy reports.
+/// In a call's extensions: the sender that the forwarding headers give.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Client {
     /// Its address.
     pub address: IpAddr,
+    /// True if that address is an unlisted proxy's, so that the client's own is unknown.
+    pub is_proxy: bool,
     /// True if every hop used TLS.
     pub secure: bool,
 }

@@ -99,20 +99,31 @@ fn check_again(request: &Request<'_>, denied: &Value, keys: Parameters<'_>) -> R
     let keys = keys.iter().filter(|(key, _)| !key.eq_ignore_ascii_case("aws:TokenIssueTime"));
     let context = &keys.copied().collect::<Vec<_>>();
     let [action, resource] = [&denied["action"], &denied["resource"]].map(text);
-    request.backend.call(Call::Explain { principal, action, resource, context })
+    // The record has every key of the request.
+    request.backend.call(Call::Explain { principal, action, resource, context, absent: &["*"] })
 }
 
 fn decide(request: &Request<'_>) -> Result<Value> {
     let [principal, action, resource, context] =
         ["principal", "action", "resource", "context"].map(|name| request.fields.get(name).trim());
-    let mut pairs = Vec::new();
-    for line in context.lines().filter(|line| !line.trim().is_empty()) {
+    let (mut pairs, mut absent) = (Vec::new(), Vec::new());
+    for line in context.lines().map(str::trim).filter(|line| !line.is_empty()) {
+        if let Some(key) = line.strip_prefix('!') {
+            absent.push(key.trim());
+            continue;
+        }
         let malformed = || Failure::in_field("context", "Write each line as key=value.");
         let (key, value) = line.split_once('=').ok_or_else(malformed)?;
         pairs.push((key.trim(), value.trim()));
     }
     let principal = &arn_of(request, principal).unwrap_or_else(|| principal.to_owned());
-    request.backend.call(Call::Explain { principal, action, resource, context: &pairs })
+    request.backend.call(Call::Explain {
+        principal,
+        action,
+        resource,
+        context: &pairs,
+        absent: &absent,
+    })
 }
 
 /// Finds the user, or else the role, that has a name.

@@ -56,7 +56,13 @@ pub enum Call<'a> {
     /// `Conflicts.ResolveConflictCause`.
     ResolveConflictCause { id: &'a str, decision: &'a str, preview: &'a str },
     /// `Authorization.Check` with an explanation.
-    Explain { principal: &'a str, action: &'a str, resource: &'a str, context: Parameters<'a> },
+    Explain {
+        principal: &'a str,
+        action: &'a str,
+        resource: &'a str,
+        context: Parameters<'a>,
+        absent: &'a [&'a str],
+    },
     /// `Access.CompareAccess` between a policy's default version and a document.
     CompareAccess { policy: &'a str, document: &'a str },
     /// `Access.CompareAccess` for any change.

@@ -113,12 +113,12 @@ impl Check {
         self
     }
 
-    /// Makes each resource key unknown that is neither in the context nor in `absent`, so that a
-    /// `Deny` on it applies. A final `*` in `absent` covers a prefix.
+    /// Lists the keys that the request lacks. A final `*` covers a prefix. Any other key without a
+    /// value is unknown, so a `Deny` on it applies.
     #[must_use]
     pub fn strict(self, absent: &[&str]) -> Self {
         let absent = absent.iter().map(|key| (*key).to_owned()).collect();
-        Self(v1::CheckRequest { strict: true, absent, ..self.0 })
+        Self(v1::CheckRequest { absent, ..self.0 })
     }
 
     /// Adds the resource's policy, as JSON.
@@ -154,6 +154,11 @@ impl Decision {
     /// Returns the code and the message of a deny for an unknown principal or an invalid token.
     pub fn error(&self) -> Option<(&str, &str)> {
         (!self.0.error_code.is_empty()).then_some((&self.0.error_code, &self.0.error_message))
+    }
+
+    /// Returns the keys that a denied check omitted, and that could change its verdict.
+    pub fn undeclared_keys(&self) -> &[String] {
+        &self.0.undeclared_keys
     }
 
     /// Returns the token of the state that decided.

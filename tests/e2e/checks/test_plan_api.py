@@ -122,10 +122,12 @@ def test_a_plan_waits_for_its_token(cluster, api, iam):
     assert plan(api, principal=arn, consistency_token=token)["tree"] == RED_TREE
 
 
-def test_a_deny_on_an_unmapped_key_is_refused_until_the_request_describes_the_key(api, iam):
+def test_a_deny_on_an_unmapped_key_applies_until_the_request_describes_the_key(api, iam):
     deny = {"Effect": "Deny", "Action": "*", "Condition": {"Bool": {"shop:Secret": True}}}
     arn, _ = make_user(iam, "careful", {"Action": "*"}, deny)
-    status, message = refusal(api, principal=arn)
+    omitted = plan(api, principal=arn)
+    assert (omitted["kind"], omitted["undeclared_keys"]) == ("none", ["shop:secret"])
+    status, message = refusal(api, principal=arn, strict=False)
     assert status == 400 and "`shop:secret`" in message
     assert plan(api, principal=arn, absent=["shop:Secret"])["kind"] == "all"
     assert plan(api, principal=arn, absent=["shop:*"])["kind"] == "all"
@@ -154,9 +156,12 @@ def test_the_filter_of_another_accounts_principal_stays_private(cluster, api, ad
     assert plan(api, principal=arn)["error"]["code"] == "NoSuchEntity"
     assert plan(api, request=signed(credentials))["kind"] == "none"
     for subject in {"principal": arn}, {"request": signed(credentials)}:
-        for columns in ORDERS["columns"], {"id": "id"}:
-            status, message = refusal(api, **subject, resource_account=OTHER, columns=columns)
+        foreign, unmapped = subject | {"resource_account": OTHER}, {"columns": {"id": "id"}}
+        for fields in {}, unmapped | {"strict": False}:
+            status, message = refusal(api, **foreign, **fields)
             assert status == 403 and "team" not in message
+        omitted = plan(api, **foreign, **unmapped)
+        assert (omitted["kind"], "undeclared_keys" in omitted) == ("none", False)
     tenant = Http(api.endpoint, make_api_key(iam, "tenant")[0])
     assert plan(tenant, principal=ada[0], resource_account=OTHER)["kind"] == "none"
 

@@ -105,9 +105,11 @@ class Case:
                 "aws:SourceIp": self.address,
                 "aws:SecureTransport": "false",
                 "aws:UserAgent": self.agent,
+                "aws:ViaAWSService": "false",
                 "aws:CurrentTime": "2019-01-01T00:00:00Z",
                 **self.subject.keys,
             },
+            "absent": ["kubernetes:*", "aws:TokenIssueTime"],
         }
 
     def check(self):
@@ -382,7 +384,7 @@ def test_authzen(site, named, expected):
             "subject": {"type": kind, "id": name},
             "action": {"name": check["action"]},
             "resource": {"type": "arn", "id": check["resource"]},
-            "context": check["context"],
+            "context": check["context"] | {"writ:absent": check["absent"]},
         }
 
     items = [evaluation(case) for case in named]
@@ -401,9 +403,9 @@ def test_authzen(site, named, expected):
 @pytest.mark.parametrize("proxy", ["nginx", "envoy"])
 def test_forward_auth_and_ext_authz(site, cases, verdicts, proxy):
     def status(case):
-        # A local client forges the header that the load balancer sends.
-        headers = {**case.headers(port), "X-Forwarded-For": REMOTE}
-        source = BALANCER if case.address == REMOTE else LOCAL
+        headers, source = case.headers(port), LOCAL
+        if case.address == REMOTE:
+            headers, source = headers | {"X-Forwarded-For": REMOTE}, BALANCER
         return send(port, case.method, case.uri, headers, source=source).status
 
     with echo_backend() as backend, site.proxy(proxy, backend) as port:
@@ -416,7 +418,10 @@ def test_kubernetes(site, named):
         user = review_token(site, case.subject.credentials).json()["status"]["user"]
         pod = {"namespace": case.namespace, "name": case.name, "resource": "pods"}
         context = {f"kubernetes:{key}": value for key, value in pod.items()}
-        verdict = interpret(site, case.signed(site) | {"context": context})
+        # A review shows nothing of the client's connection.
+        unknown = ["aws:SecureTransport", "aws:UserAgent"]
+        asked = {"context": context, "absent": ["kubernetes:*"], "unknown": unknown}
+        verdict = interpret(site, case.signed(site) | asked)
         status = review_access(
             site,
             user=user["username"],

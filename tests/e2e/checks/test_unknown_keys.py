@@ -32,7 +32,8 @@ def grpc(site):
 @pytest.mark.parametrize(
     ("fields", "expected"),
     [
-        ({}, False),
+        ({}, None),
+        ({"strict": False}, False),
         ({"strict": True}, None),
         ({"strict": True, "context": {SECRET: ["yes"]}}, True),
         ({"strict": True, "context": {SECRET: ["no"]}}, False),
@@ -79,7 +80,7 @@ def test_a_proxy_does_not_take_a_rows_tags_as_absent(site):
     site.permit_user("ada", *probes(IS_SECRET))
     assert site.forward(site.token()).status_code == 403
     add_route(site, "/plain/1", route("/plain/{id}", 'absent = ["aws:ResourceTag/*"]'))
-    add_route(site, "/orders", route("/orders", resource="orders"))
+    add_route(site, "/orders", route("/orders", f'absent = ["{SECRET}"]', resource="orders"))
 
 
 def test_a_typed_variable_has_one_spelling(site):
@@ -94,6 +95,12 @@ def test_a_typed_variable_has_one_spelling(site):
     ]:
         for spelling in spellings:
             assert site.forward(token, f"/{kind}/{spelling}").status_code == 403, spelling
+
+
+def test_a_text_variable_has_no_other_spelling(site):
+    site.permit_user("ada", allow("shop:*", "arn:aws:shop:::order/017"))
+    assert site.forward(site.token(), "/orders/017").status_code == 403
+    add_route(site, "/text/017", route("/text/{id:text}"))
 
 
 def test_x_original_url_may_only_repeat_the_request(site):

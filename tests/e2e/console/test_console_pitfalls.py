@@ -411,3 +411,27 @@ def test_a_denial_without_a_statement_names_the_layer_that_allowed_nothing(site,
     expect(page.locator("main")).to_contain_text(
         "no identity-based policy allows the iam:ListRoles"
     )
+
+
+def test_an_explanation_has_the_verdict_and_the_cause_of_the_real_call(site, page, iam):
+    def explain(principal, action, resource, keys=""):
+        page.goto(site.url("explain"))
+        asked = {"Principal": principal, "Action": action, "Resource": resource}
+        fill_in(page, asked | {"Condition keys": keys})
+        press(page, "Explain")
+        return page.locator("section", has=page.get_by_role("heading", name="Decision"))
+
+    abroad = {"Effect": "Deny", "Condition": {"IpAddress": {"aws:SourceIp": "203.0.113.0/24"}}}
+    for name, statements in [("trusted", [allow("shop:*")]), ("stranger", [allow("sts:*")])]:
+        iam.create_user(UserName=name)
+        text = policy(*statements, allow("shop:*") | abroad)
+        iam.put_user_policy(UserName=name, PolicyName="own", PolicyDocument=text)
+    role = add_role(site.cluster, "payroll", {"AWS": f"{IAM}:user/trusted"}, "sts:AssumeRole")
+    site.cluster.wait()
+    expect(explain("trusted", "sts:AssumeRole", role)).to_contain_text("may perform")
+    inspect(page, "trusted")
+    expect(explain("stranger", "sts:AssumeRole", role)).to_contain_text("no role trust policy")
+    expect(explain("trusted", "shop:Read", "*")).to_contain_text("Unknown or in conflict")
+    expect(explain("trusted", "shop:Read", "*", "!aws:SourceIp")).to_contain_text("may perform")
+    site.cluster.writ("user", "disable", "trusted")
+    expect(explain("trusted", "shop:Read", "*")).to_contain_text("This user is disabled")

@@ -186,7 +186,7 @@ def test_a_signature_is_bound_to_its_service_uri_and_host(port, ada):
 
 def test_a_client_cannot_forge_the_method_uri_address_or_scheme(port, ada):
     forged = {**bearer(ada), **FORWARDED, "X-Real-Ip": "192.0.2.1", "X-Original-Uri": "/orders/1"}
-    assert send(port, "GET", "/orders/local", forged).status == 200
+    assert send(port, "GET", "/orders/1", forged).status == 200
     for headers in forged, {**forged, "Connection": ", ".join(FORWARDED)}:
         assert send(port, "DELETE", "/orders/1", headers).status in (400, 403)
         for uri in ["/orders/2", "/orders/remote", "/orders/secure"]:
@@ -196,7 +196,8 @@ def test_a_client_cannot_forge_the_method_uri_address_or_scheme(port, ada):
 def test_forward_auth_skips_trusted_proxies_and_stops_at_the_first_other_address(site, ada):
     for hops, status in [
         ("192.0.2.1, 10.0.0.5", 200),
-        ("forged, 192.0.2.1, 10.0.0.6, 10.0.0.5", 200),
+        ("192.0.2.1, 10.0.0.6, 10.0.0.5", 200),
+        ("203.0.113.9, 192.0.2.1, 10.0.0.5", 403),
         ("192.0.2.1, 203.0.113.9, 10.0.0.5", 403),
         ("192.0.2.1, 203.0.113.9", 403),
         ("192.0.2.1, unknown, 10.0.0.5", 403),
@@ -209,7 +210,7 @@ def test_forward_auth_skips_trusted_proxies_and_stops_at_the_first_other_address
 def test_a_deny_on_an_address_applies_behind_a_load_balancer(site, ports, name):
     abroad = {"IpAddress": {"aws:SourceIp": "203.0.113.0/24"}}
     user = site.user(f"traveller-{name}", allow("shop:*"), deny("*", Condition=abroad))
-    for hops, status in [("203.0.113.9", 403), ("203.0.113.9, 192.0.2.1", 200)]:
+    for hops, status in [("203.0.113.9", 403), ("192.0.2.1", 200), ("203.0.113.9, 192.0.2.1", 403)]:
         headers = {**bearer(user), "X-Forwarded-For": hops}
         assert send(ports[name], "GET", "/orders/1", headers, source=BALANCER).status == status
 
@@ -263,19 +264,63 @@ def test_ambiguous_paths_do_not_reach_the_wider_rule(port, ada):
         assert send(port, "GET", f"/catalog/{rest}", bearer(ada)).status in (400, 403), rest
 
 
-def test_signed_bodies(ports, ada):
-    def put(name, sent, headers):
-        request = ports[name], "PUT", "/orders/draft"
-        headers = sign(ada.credentials, *request, data=b"one", headers=headers)
-        return send(*request, headers, sent).status
+@pytest.mark.parametrize("name", PROXIES)
+def test_a_signed_body_cannot_be_replaced(ports, ada, name):
+    def put(signed, sent, headers=None, uri="/orders/draft?a=%2F"):
+        request = ports[name], "PUT", uri
+        return send(*request, sign(ada.credentials, *request, data=signed, headers=headers), sent)
 
-    declared = {"X-Amz-Content-SHA256": hashlib.sha256(b"one").hexdigest()}
-    for name in PROXIES:
-        assert put(name, b"one", declared) == 200, name
-        assert put(name, b"one", {}) == (200 if name == "envoy" else 401), name
-        if name != "traefik":
-            assert put(name, b"one", {**declared, "Content-Length": "3"}) == 200, name
-    assert put("envoy", b"two", declared) == put("envoy", b"two", {}) == 401
+    declared = {"X-Amz-Content-SHA256": hashlib.sha256(b"pay 10").hexdigest()}
+    # Caddy cannot send a body to Writ.
+    genuine, replaced = (403, 403) if name == "caddy" else (200, 401)
+    for headers in None, declared:
+        assert put(b"pay 10", b"pay 10", headers).status == genuine
+        assert put(b"pay 10", b"pay 99", headers).status == replaced
+    assert put(b"", b"pay 99").status == put(b"", iter([b"pay 99"])).status == replaced
+    if name != "traefik":
+        assert put(b"pay 10", b"pay 10", {"Content-Length": "6"}).status == genuine
+    unsigned = put(b"", b"pay 99", {"X-Amz-Content-SHA256": "UNSIGNED-PAYLOAD"})
+    for reply, body in (put(b"", b""), ""), (unsigned, "pay 99"):
+        echoed = json.loads(reply.text)
+        assert (echoed["uri"], echoed["method"]) == ("/orders/draft?a=%2F", "PUT")
+        assert (echoed["body"], principals(reply)) == (body, [ada.arn])
+        assert "x-writ-gateway-key" not in dict(echoed["headers"])
+    assert put(b"", b"", uri="/orders/2").status == 403
+
+
+def test_a_subrequest_without_the_body_cannot_prove_a_signature_of_it(site, ada):
+    declared = {"X-Amz-Content-SHA256": hashlib.sha256(b"pay 10").hexdigest()}
+    put = {"X-Forwarded-Method": "PUT", "X-Forwarded-Uri": "/orders/draft"}
+    for headers, body in (declared, b"pay 10"), (None, b""):
+        signed = sign(ada.credentials, 80, "PUT", "/orders/draft", data=body, headers=headers)
+        reply = ask_directly(site, signed | put | {"X-Forwarded-Host": "127.0.0.1"})
+        assert (reply.status, "must send the body" in reply.text) == (403, True), reply.text
+
+
+def test_another_spelling_of_an_id_needs_the_permission_on_the_plain_one(site, port):
+    plain = "0b9f6c1e-7a52-4d38-9e41-5c2a8f3d6b70"
+    denied = deny("shop:*", [f"{SHOP}order/17", f"{SHOP}order/{plain}"])
+    user = site.user(f"speller-{port}", allow("shop:*"), denied)
+    for id in "017", "+17", "%2017", "1_7", "17.0", plain.upper(), plain.replace("-", ""):
+        assert send(port, "GET", f"/orders/{id}", bearer(user)).status == 403, id
+    for id in "018", "17a", plain.upper()[:-1]:
+        assert send(port, "GET", f"/orders/{id}", bearer(user)).status == 200, id
+
+
+def test_a_rule_without_a_variable_takes_no_key_as_absent(site, port):
+    secret = deny("shop:*", Condition={"StringEquals": {"aws:ResourceTag/secret": "true"}})
+    user = site.user(f"reader-{port}", allow("shop:*"), secret)
+    assert send(port, "GET", "/catalog", bearer(user)).status == 403
+
+
+@pytest.mark.parametrize("name", ["nginx", "envoy"])
+def test_an_address_behind_an_unlisted_load_balancer_is_unknown(site, ports, ada, name):
+    abroad = {"IpAddress": {"aws:SourceIp": "203.0.113.0/24"}}
+    user = site.user(f"hidden-{name}", allow("shop:*"), deny("*", Condition=abroad))
+    for client, uri in (user, "/orders/1"), (ada, "/orders/local"):
+        assert send(ports[name], "GET", uri, bearer(client)).status == 200
+        headers = {**bearer(client), "X-Forwarded-For": "203.0.113.9"}
+        assert send(ports[name], "GET", uri, headers).status == 403
 
 
 def test_session_policies_and_account_boundaries_apply(site, ports):

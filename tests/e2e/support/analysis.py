@@ -82,7 +82,11 @@ class Account:
     def allows(self, one: Json) -> bool:
         context = [f"--context={key}={it}" for key, all in one["context"].items() for it in all]
         request = [f"--{name}={one[name]}" for name in ("principal", "action", "resource")]
-        return self.cluster.writ("check", *request, *context).returncode == 0
+        # An example lists all its keys. A comparison covers the principal's side of `AssumeRole`.
+        if one["action"] == "sts:AssumeRole":
+            trust = policy(trusts({"AWS": self.cluster.account_id}))
+            request.append(f"--resource-policy={self.file(trust)}")
+        return self.cluster.writ("check", *request, *context, "--absent=*").returncode == 0
 
     def key(self, name: str) -> Credentials:
         return Credentials.of(self.iam.create_access_key(UserName=name)["AccessKey"])

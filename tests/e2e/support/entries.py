@@ -116,13 +116,7 @@ class Entries:
 
     def envoy(self, secret: Secret) -> bool:
         headers = _headers(secret, "GET", SHOP, b"", "shop") | {"host": "shop.example"}
-        pairs = (_field(3, _field(1, name), _field(2, value)) for name, value in headers.items())
-        http = _field(2, _field(2, "GET"), *pairs, _field(4, "/order"), _field(5, "shop.example"))
-        source = _field(1, _field(1, _field(1, _field(2, "127.0.0.1"))))
-        service = _field(10, _field(1, "writ_service"), _field(2, _service(secret)))
-        call = self.channel.unary_unary("/envoy.service.auth.v3.Authorization/Check")
-        metadata = [("authorization", f"Bearer {self.gateway_key}")]
-        reply = call(_field(1, source, _field(4, http), service), 60, metadata)
+        reply = ext_authz(self.channel, self.gateway_key, _service(secret), "/order", headers)
         is_refused = re.search(UNKNOWN.encode(), reply)
         assert is_refused or b"arn:aws:" in reply, reply
         return not is_refused
@@ -156,6 +150,17 @@ class Entries:
         return _knows(
             self.http.request(method, self.url + path, data=body, headers=headers, timeout=60)
         )
+
+
+def ext_authz(channel: grpc.Channel, key: str, service: str, uri: str, headers: Json) -> bytes:
+    """Asks about a GET as Envoy does, and returns the encoded reply."""
+    pairs = (_field(3, _field(1, name), _field(2, value)) for name, value in headers.items())
+    http = _field(2, _field(2, "GET"), *pairs, _field(4, uri), _field(5, "shop.example"))
+    source = _field(1, _field(1, _field(1, _field(2, "127.0.0.1"))))
+    extension = _field(10, _field(1, "writ_service"), _field(2, service))
+    call = channel.unary_unary("/envoy.service.auth.v3.Authorization/Check")
+    metadata = [("authorization", f"Bearer {key}")]
+    return bytes(call(_field(1, source, _field(4, http), extension), 60, metadata))
 
 
 def _knows(reply: requests.Response) -> bool:

@@ -187,9 +187,10 @@ def open_site(directory, *replica_flags):
 
 class _Echo(http.server.BaseHTTPRequestHandler):
     def do_GET(self):
-        self.rfile.read(int(self.headers.get("Content-Length", 0)))
+        sent = self.rfile.read(int(self.headers.get("Content-Length", 0))).decode(errors="replace")
         headers = [(name.lower(), value) for name, value in self.headers.items()]
-        body = json.dumps({"uri": self.path, "headers": headers}).encode()
+        echoed = {"method": self.command, "uri": self.path, "headers": headers, "body": sent}
+        body = json.dumps(echoed).encode()
         self.send_response(200)
         # Without a length, a proxy streams the reply, and cuts it off if the connection resets.
         self.send_header("Content-Length", str(len(body)))
@@ -204,7 +205,7 @@ class _Echo(http.server.BaseHTTPRequestHandler):
 
 @contextlib.contextmanager
 def echo_backend():
-    """Yields the port of a server that answers with the URI and the headers that it received."""
+    """Yields the port of a server that answers with the request that it received."""
     with http.server.ThreadingHTTPServer(("127.0.0.1", 0), _Echo) as server:
         threading.Thread(target=server.serve_forever, daemon=True).start()
         try:

@@ -100,9 +100,14 @@ def plan_fields(template: str) -> Json:
 def check_fields(template: str, row: Json) -> Json:
     """The check that a row stands for."""
     parts = {name: "" if value is None else value for name, value in row.items()}
-    keys = {key: row[name] for key, name in KEYS.items() if row[name] is not None}
+    keys = {key: [] if row[name] is None else row[name] for key, name in KEYS.items()}
     resource = PREFIX + template.format(**parts)
-    return {"action": ACTION, "resource": resource, "context": CONTEXT | keys, "verdict_only": True}
+    return {
+        "action": ACTION,
+        "resource": resource,
+        "context": CONTEXT | keys | {"shop:Gone": []},
+        "verdict_only": True,
+    }
 
 
 class Generator(Random):

@@ -106,7 +106,7 @@ impl Event {
         parameters: Encoded<String>,
     ) -> Self {
         let Asked { event_id, request_id, account, region, who, request, at } = *asked;
-        let RequestContext { source_ip, secure_transport: _, region: _, user_agent } = request;
+        let (source_ip, RequestContext { user_agent, .. }) = (request.sender(), request);
         let identity = user_identity::of(who, account, action);
         let mut record = Object::with_capacity(USUAL_BYTES);
         record.push_some("apiVersion", version.map(Literal));

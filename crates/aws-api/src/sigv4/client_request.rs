@@ -1,7 +1,8 @@
 //! Parses a SigV4 request that a client sent to another service, such as an S3 store.
 //!
 //! **Invariants.** No part can add a line to the canonical request. If the service supplies the
-//! body's hash, it must equal any hash that the client signed. Chunk signatures are not verified.
+//! body's hash, it must equal any hash that the client signed. Only an S3 store is trusted to
+//! compare a signed hash by itself. Chunk signatures are not verified.
 
 use std::fmt;
 
@@ -65,17 +66,26 @@ impl ClientRequest {
 
     /// Parses the signature, from the `Authorization` header or the query string.
     pub fn parse(&self) -> Result<SignedRequest, AuthError> {
+        let head = self.head()?;
+        let hash = self.payload_hash(head.hash.as_deref(), &head.signed.service)?;
+        Ok(head.with_payload_hash(&hash))
+    }
+
+    /// Returns true if the request has a signature that covers its body.
+    pub fn signs_body(&self) -> bool {
+        self.head().is_ok_and(|head| !head.hash.as_deref().is_some_and(is_unsigned_payload))
+    }
+
+    fn head(&self) -> Result<SignedHead, AuthError> {
         self.check_syntax().map_err(MalformedRequest)?;
         let url = Url::split(&self.url)?;
         let headers = &self.headers_with_host(&url)?;
         let Url { path, query, .. } = url;
         let request = HttpRequest { method: &self.method, path, query, headers, body: &[] };
-        let head = match Presigned::read_foreign(query)? {
-            Some(presigned) => presigned_head(&request, presigned)?,
-            None => SignedHead::from_header(&request, Verifier::Delegate)?,
-        };
-        let hash = self.payload_hash(head.hash.as_deref())?;
-        Ok(head.with_payload_hash(&hash))
+        match Presigned::read_foreign(query)? {
+            Some(presigned) => presigned_head(&request, presigned),
+            None => SignedHead::from_header(&request, Verifier::Delegate),
+        }
     }
 
     /// Returns the request with its path in S3's canonical form, if that differs. Some SDKs send
@@ -136,7 +146,7 @@ impl ClientRequest {
     }
 
     /// Returns the last line of the canonical request. `declared` is the client's value for it.
-    fn payload_hash(&self, declared: Option<&[u8]>) -> Result<Vec<u8>, AuthError> {
+    fn payload_hash(&self, declared: Option<&[u8]>, service: &str) -> Result<Vec<u8>, AuthError> {
         match (declared, self.body_sha256.as_deref().map(str::as_bytes)) {
             (Some(mode), _)
                 if is_unsigned_payload(mode) && mode.iter().all(u8::is_ascii_graphic) =>
@@ -144,13 +154,17 @@ impl ClientRequest {
                 Ok(mode.to_vec())
             }
             (Some(hash), Some(actual)) if hash.eq_ignore_ascii_case(actual) => Ok(hash.to_vec()),
-            (Some(hash), None) if is_sha256(hash) => Ok(hash.to_vec()),
-            (Some(_), _) => Err(AuthError::PayloadHash),
+            (Some(hash), None) if is_sha256(hash) && is_s3(service) => Ok(hash.to_vec()),
+            (Some(hash), None) if !is_sha256(hash) => Err(AuthError::PayloadHash),
+            (Some(_), Some(_)) => Err(AuthError::PayloadHash),
             (None, Some(actual)) => Ok(actual.to_ascii_lowercase()),
-            (None, None) if self.announces_body() => Err(MalformedRequest(
-                "A request with a body needs `body_sha256` or an 'x-amz-content-sha256' header",
-            )),
-            (None, None) => Ok(EMPTY_SHA256.into()),
+            (hash, None)
+                if self.announces_body()
+                    || hash.is_some_and(|it| it != EMPTY_SHA256.as_bytes()) =>
+            {
+                Err(MalformedRequest("A request with a signed body needs `body_sha256`"))
+            }
+            (_, None) => Ok(EMPTY_SHA256.into()),
         }
     }
 

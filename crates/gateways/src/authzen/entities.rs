@@ -2,14 +2,16 @@
 //!
 //! **Invariants.** The id of a `user` or `role` is never read as a unique id, because a name can
 //! look like one. Properties cannot set an `aws:` key. A value that a condition cannot
-//! represent makes its key unknown: dropping it could disable a `Deny`.
+//! represent makes its key unknown: dropping it could disable a `Deny`. Only `null`, an empty list
+//! and the entry [`ABSENT`] make a key absent.
 
 use std::collections::BTreeSet;
 
 use serde_json::Value;
 
 use crate::{
-    Context, InvalidField, NAME_BYTES_MAX, Permission, Question, TEXT_BYTES_MAX, json::Field,
+    ABSENT, Context, InvalidField, NAME_BYTES_MAX, Permission, Question, TEXT_BYTES_MAX, entry,
+    json::Field,
 };
 
 /// The service of an action name without a colon, and of every resource id that is not an ARN.
@@ -187,7 +189,8 @@ impl Keys {
                 Value::Array(items) if items.len() <= VALUES_MAX => {
                     items.iter().map(scalar).collect()
                 }
-                Value::Array(_) | Value::Object(_) | Value::Null => None,
+                Value::Null => Some(Vec::new()),
+                Value::Array(_) | Value::Object(_) => None,
                 Value::Bool(_) | Value::Number(_) | Value::String(_) => {
                     scalar(value).map(|one| vec![one])
                 }
@@ -196,7 +199,10 @@ impl Keys {
             object.within(self.values, VALUES_MAX, "values in context and properties")?;
             if value.is_object() && depth < DEPTH_MAX {
                 self.add_members(&object.get(name)?, depth + 1, &|name| format!("{key}/{name}"))?;
-            } else if !value.is_null() {
+            } else {
+                let below =
+                    Some(&key).filter(|it| value.is_null() && it.len() + 2 <= NAME_BYTES_MAX);
+                self.context.extend(below.map(|key| entry(ABSENT, format!("{key}/*"))));
                 let is_first = self.seen.insert(key.to_lowercase());
                 match values.filter(|_| is_first) {
                     Some(values) => self.context.push((key, values)),

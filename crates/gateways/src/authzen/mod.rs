@@ -4,14 +4,11 @@
 //! size after the defaults are copied into each item.
 
 mod entities;
-mod released;
 mod search;
 
 use serde_json::{Map, Value, json};
 
 use self::entities::Entities;
-#[doc(hidden)]
-pub use self::released::Evaluations;
 pub use self::{
     entities::{Alias, Evaluation},
     search::{Names, Page, PermissionSearch, SubjectSearch},
@@ -88,8 +85,8 @@ pub struct Batch {
 /// The result of one item.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Outcome {
-    /// The policies decided.
-    Decided(Verdict),
+    /// The policies decided. A denial has the omitted keys that could change it.
+    Decided(Verdict, Vec<String>),
     /// A deny, because no principal has the subject's type and id.
     UnknownSubject,
     /// A deny, because the item is malformed.
@@ -156,15 +153,20 @@ impl ReplyForm {
     pub fn reply(self, outcomes: &[Outcome], freshness: &Freshness) -> Value {
         let mut decisions = Vec::new();
         for outcome in outcomes {
+            let mut context = Map::new();
             let (verdict, error) = match outcome {
-                Outcome::Decided(verdict) => (*verdict, None),
+                Outcome::Decided(verdict, keys) => {
+                    context.extend(
+                        (!keys.is_empty()).then(|| ("undeclared_keys".into(), json!(keys))),
+                    );
+                    (*verdict, None)
+                }
                 Outcome::UnknownSubject => {
                     (Verdict::ImplicitDeny, Some((404, UNKNOWN_SUBJECT.into())))
                 }
                 Outcome::Invalid(field) => (Verdict::ImplicitDeny, Some((400, field.to_string()))),
             };
             let allowed = verdict == Verdict::Allow;
-            let mut context = Map::new();
             context.extend([
                 ("verdict".into(), json!(verdict)),
                 ("metadata".into(), json!(freshness)),

@@ -8,10 +8,12 @@
 
 pub mod envoy;
 pub mod forward_auth;
+mod keys;
 mod reply;
 mod routes;
 mod s3;
 mod services;
+mod spellings;
 mod uri;
 
 use std::net::IpAddr;
@@ -20,6 +22,7 @@ use data_encoding::HEXLOWER;
 use sha2::{Digest as _, Sha256};
 
 pub use self::{
+    keys::{HEADER_KEYS, route_shows_absence, store_shows_absence},
     reply::{Refusal, Reply},
     routes::{InvalidRoute, Route, RouteRule},
     s3::{
@@ -79,6 +82,16 @@ impl ProxiedRequest {
     /// Returns true if the rules of `service` read the body of this request.
     pub fn needs_body(&self, service: &str) -> bool {
         service == S3 && s3::needs_body(self)
+    }
+
+    /// Returns true if the request may have a body that the proxy has not sent. HTTP/2 and a
+    /// subrequest need not announce one.
+    pub fn may_hide_body(&self) -> bool {
+        let is_empty = match self.header("content-length") {
+            Ok(None) => matches!(self.method.as_str(), "GET" | "HEAD" | "OPTIONS" | "DELETE"),
+            length => length == Ok(Some("0")),
+        };
+        self.body_sha256.is_none() && !(is_empty && self.header("transfer-encoding") == Ok(None))
     }
 
     /// Attaches a whole body.
@@ -149,7 +162,7 @@ impl Routed {
         for Permission { action: _, resource, context } in &mut self.permissions {
             context.push(entry("aws:SourceIp", request.source.to_canonical().to_string()));
             context.push(entry("aws:SecureTransport", request.secure.to_string()));
-            for (name, key) in [("user-agent", "aws:UserAgent"), ("referer", "aws:Referer")] {
+            for (name, key) in HEADER_KEYS {
                 context.extend(request.header(name)?.map(|value| entry(key, value)));
             }
             within("resource", resource, TEXT_BYTES_MAX)?;
@@ -174,21 +187,6 @@ impl Router {
         request.check_headers()?;
         let (path, query) = uri::split(&request.uri)?;
         routes::route(&self.routes, service, request, path, query)?.with_connection(request)
-    }
-
-    // A method of release 55342988. It refuses each request that permissions alone cannot express.
-    #[doc(hidden)]
-    pub fn route(
-        &self,
-        service: &str,
-        request: &ProxiedRequest,
-    ) -> Result<Vec<Permission>, Refusal> {
-        let Routed { permissions, mut unknown_keys, .. } = self.resolve(service, request)?;
-        match unknown_keys.pop() {
-            Some(field) => Err(Refusal::TooLong { field, bytes_max: TEXT_BYTES_MAX }),
-            None if permissions.is_empty() => Err(Refusal::NoRoute),
-            None => Ok(permissions),
-        }
     }
 
     /// Returns the actions that the rules name.

@@ -8,6 +8,7 @@ use serde_json::json;
 use thiserror::Error;
 
 use super::{PRINCIPAL_HEADER, S3};
+use crate::lacking;
 
 /// Marks a reply that is for the client, even with status 200.
 const ANSWER: &str = "x-writ-answer";
@@ -70,7 +71,10 @@ pub enum Refusal {
         message: String,
     },
     /// The policies do not allow the request.
-    #[error("{principal} is not authorized to perform {action} on {resource}")]
+    #[error(
+        "{principal} is not authorized to perform {action} on {resource}{}",
+        lacking(lacked_keys)
+    )]
     Denied {
         /// The client's ARN.
         principal: String,
@@ -78,7 +82,12 @@ pub enum Refusal {
         action: String,
         /// The resource of that action.
         resource: String,
+        /// The unknown condition keys that could change the verdict.
+        lacked_keys: Vec<String>,
     },
+    /// The client has signed a body that the proxy did not send.
+    #[error("the signature covers the body, so the proxy must send the body to Writ")]
+    UnseenBody,
 }
 
 impl Refusal {
@@ -88,7 +97,9 @@ impl Refusal {
         match self {
             Self::Ambiguous(_) => (403, "InvalidURI"),
             Self::Header(..) | Self::TooLong { .. } => (403, "InvalidRequest"),
-            Self::NoRoute | Self::MultiObjectDelete => (403, "UnsupportedOperation"),
+            Self::NoRoute | Self::MultiObjectDelete | Self::UnseenBody => {
+                (403, "UnsupportedOperation")
+            }
             Self::WrongService(_) => (unauthenticated, "SignatureDoesNotMatch"),
             Self::Unauthenticated { code, .. } => (unauthenticated, code.as_str()),
             Self::KeyList(_) => (403, "MalformedXML"),

@@ -9,8 +9,11 @@ use std::ops::Not;
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
-use super::{ProxiedRequest, Refusal, Routed, S3, uri};
+use super::{ProxiedRequest, Refusal, Routed, S3, spellings, uri};
 use crate::{NAME_BYTES_MAX, Permission};
+
+/// The most resources that one path can stand for.
+const READINGS_MAX: usize = 32;
 
 /// A rule as the configuration spells it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -21,7 +24,8 @@ pub struct RouteRule {
     /// The HTTP methods. `GET` includes `HEAD`.
     pub methods: Vec<String>,
     /// The path. `{name}` matches one segment, and a final `{*name}` matches the rest. `{name:int}`
-    /// and `{name:uuid}` refuse a segment that is not the one spelling of such a value.
+    /// and `{name:uuid}` refuse a segment that is not the one spelling of such a value. Without
+    /// a type, the client also needs the permission on that spelling; `{name:text}` does not.
     pub path: String,
     /// `service:Action`; empty for a public rule.
     #[serde(default, skip_serializing_if = "String::is_empty")]
@@ -35,10 +39,10 @@ pub struct RouteRule {
     /// True if a CORS preflight for one of the methods needs no credential.
     #[serde(default, skip_serializing_if = "Not::not")]
     pub preflight: bool,
-    /// The resource keys that count as absent; all others are unknown. A final `*` covers a prefix.
-    /// The default is none of them if `resource` has a variable, and otherwise all.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub absent: Option<Vec<String>>,
+    /// The keys that count as absent; all others that the request does not show are unknown. A
+    /// final `*` covers a prefix.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub absent: Vec<String>,
 }
 
 /// A validated rule.
@@ -54,6 +58,7 @@ pub struct Route {
 enum Segment {
     Literal(String),
     One(String),
+    Text(String),
     Integer(String),
     Uuid(String),
     Rest(String),
@@ -99,13 +104,7 @@ pub(super) fn route(
     if !route.segments.iter().zip(&values).all(|(segment, value)| segment.has_type_of(value)) {
         return Err(Refusal::Ambiguous("a segment that is no plain integer or lower-case UUID"));
     }
-    let mut permissions = Vec::new();
-    if !route.rule.public {
-        // `{*name}` can end in a slash, which the backend may ignore.
-        let slashless: Vec<_> = values.iter().map(|one| one.trim_end_matches('/')).collect();
-        permissions.push(route.permission(&values));
-        permissions.extend((slashless != values).then(|| route.permission(&slashless)));
-    }
+    let permissions = if route.rule.public { Vec::new() } else { route.permissions(&values)? };
     Ok(Routed { rule: Some(rule), permissions, ..Routed::default() })
 }
 
@@ -148,11 +147,6 @@ impl Route {
         &self.rule
     }
 
-    /// Returns the resource keys that are absent, if all others are unknown.
-    pub fn absent_keys(&self) -> Option<&[String]> {
-        self.rule.absent.as_deref().or((self.resource.len() > 1).then_some(&[]))
-    }
-
     pub(super) fn action(&self) -> Option<&str> {
         (!self.rule.public).then_some(&self.rule.action)
     }
@@ -172,7 +166,7 @@ impl Route {
         let capture = |segment: &Segment| {
             parts.next().filter(|part| match segment {
                 Segment::Literal(text) => equal(text, part),
-                Segment::One(_) | Segment::Integer(_) | Segment::Uuid(_) => {
+                Segment::One(_) | Segment::Text(_) | Segment::Integer(_) | Segment::Uuid(_) => {
                     !part.is_empty() && !part.contains('/')
                 }
                 Segment::Rest(_) => true,
@@ -181,17 +175,44 @@ impl Route {
         self.segments.iter().map(capture).collect()
     }
 
-    fn permission(&self, values: &[&str]) -> Permission {
-        let pieces = self.resource.iter().map(|piece| match piece {
-            Piece::Text(text) => text.as_str(),
-            Piece::Variable(index) => values.get(*index).copied().unwrap_or_default(),
-        });
-        let (action, resource) = (self.rule.action.clone(), pieces.collect());
-        Permission { action, resource, context: Vec::new() }
+    /// Returns the permission on each resource that the backend may take the path for.
+    fn permissions(&self, values: &[&str]) -> Result<Vec<Permission>, Refusal> {
+        let mut resources = vec![String::new()];
+        for piece in &self.resource {
+            let readings = match piece {
+                Piece::Text(text) => vec![text.clone()],
+                Piece::Variable(at) => {
+                    let found = self.segments.get(*at).zip(values.get(*at));
+                    let readings = found.and_then(|(segment, value)| segment.readings(value));
+                    readings.ok_or(Refusal::Ambiguous("a number with digits outside ASCII"))?
+                }
+            };
+            let extended =
+                |start: &String| Vec::from_iter(readings.iter().map(|end| format!("{start}{end}")));
+            resources = resources.iter().flat_map(extended).collect();
+            if resources.len() > READINGS_MAX {
+                return Err(Refusal::Ambiguous("too many segments with a second spelling"));
+            }
+        }
+        let action = &self.rule.action;
+        let on = |resource| Permission { action: action.clone(), resource, context: Vec::new() };
+        Ok(resources.into_iter().map(on).collect())
     }
 }
 
 impl Segment {
+    /// Returns the value, and each other one that the backend may read it as.
+    fn readings(&self, value: &str) -> Option<Vec<String>> {
+        let mut all = vec![value.to_owned()];
+        if let Self::One(_) | Self::Rest(_) = self {
+            // `{*name}` can end in a slash, which the backend may ignore.
+            let slashless = value.trim_end_matches('/');
+            all.extend((slashless != value).then(|| slashless.to_owned()));
+            all.extend(spellings::others(slashless)?);
+        }
+        Some(all)
+    }
+
     fn has_type_of(&self, value: &str) -> bool {
         match self {
             Self::Integer(_) => value.parse::<i64>().is_ok_and(|it| it.to_string() == value),
@@ -199,16 +220,18 @@ impl Segment {
                 value.split('-').map(str::len).eq([8, 4, 4, 4, 12])
                     && value.chars().all(|c| matches!(c, '0'..='9' | 'a'..='f' | '-'))
             }
-            Self::Literal(_) | Self::One(_) | Self::Rest(_) => true,
+            Self::Literal(_) | Self::One(_) | Self::Text(_) | Self::Rest(_) => true,
         }
     }
 
     fn variable(&self) -> Option<&str> {
         match self {
             Self::Literal(_) => None,
-            Self::One(name) | Self::Integer(name) | Self::Uuid(name) | Self::Rest(name) => {
-                Some(name)
-            }
+            Self::One(name)
+            | Self::Text(name)
+            | Self::Integer(name)
+            | Self::Uuid(name)
+            | Self::Rest(name) => Some(name),
         }
     }
 }
@@ -268,13 +291,14 @@ fn parse_path(path: &str) -> Result<Vec<Segment>, &'static str> {
         };
         let variable = (inside("{*", "}").map(Segment::Rest))
             .or_else(|| inside("{", "}").map(Segment::One))
+            .or_else(|| inside("{", ":text}").map(Segment::Text))
             .or_else(|| inside("{", ":int}").map(Segment::Integer))
             .or_else(|| inside("{", ":uuid}").map(Segment::Uuid));
         let segment = match variable {
             Some(variable) => variable,
             None if text.contains(['{', '}', '*', '?', '%']) => {
                 return Err("a segment of `path` must be unescaped text, `{name}`, `{name:int}`, \
-                    `{name:uuid}` or `{*name}`");
+                    `{name:uuid}`, `{name:text}` or `{*name}`");
             }
             None => Segment::Literal(text.to_owned()),
         };

@@ -239,7 +239,7 @@ fn rule(path: &str, action: &str, resource: &str) -> RouteRule {
         resource: format!("arn:aws:shop:::{resource}"),
         public: false,
         preflight: false,
-        absent: None,
+        absent: Vec::new(),
     }
 }
 

@@ -82,12 +82,12 @@ impl Reach {
     /// Starts a copy for the principals of the question's page, except its `holders`. Returns
     /// `None` if the account has more than [`super::PRINCIPALS_MAX`] roles.
     ///
-    /// A check ignores trust policies. For a request to assume a role of the account, paths
-    /// therefore replace the holders. A wildcard in the action or resource makes it a pattern.
+    /// For a request to assume a role of the account, paths replace the holders, because they also
+    /// name providers and other accounts. A wildcard in the action or resource makes it a pattern.
     pub fn start(
         identity: &Identity,
         (account, now): (AccountId, Timestamp),
-        WhoCan { action, resource, context, page }: &WhoCan,
+        WhoCan { action, resource, context, page, .. }: &WhoCan,
         (ownership, holders): (Ownership, &mut Vec<Holder>),
     ) -> Option<Self> {
         let (ids, _) = some_of(all_principals(identity, account, page), page.max_items);

@@ -4,7 +4,7 @@
 //! verdicts are those of a node that imported the same file. Nothing leaves the process.
 
 use std::{
-    cell::OnceCell,
+    cell::{OnceCell, RefCell},
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
 };
@@ -12,9 +12,8 @@ use std::{
 use crdt::{Dot, Hlc, NodeId};
 use model::{AccountId, Arn, Entropy, Timestamp, UniqueIdKind};
 use policy::{
-    Explanation, Layers, Request, Source, TrustCaller, TrustGrant, Verdict,
+    Explanation, Layers, Source,
     analysis::{Analyzer, Assumption, Requests},
-    evaluate_granted, evaluate_trust,
 };
 use sha2::{Digest as _, Sha256};
 use wire::{
@@ -24,17 +23,16 @@ use wire::{
 
 use super::{
     Gaps, Step, federated,
-    probe::{ASSUME, Probe, Roles},
-    subject::{Subject, Trust, documents, fix_resource_keys, scope},
+    probe::{Probe, Roles},
+    subject::{Subject, documents, fix_resource_keys, scope},
 };
 use crate::{
-    AccountInfo, Accounts, Ctx, Identity, KeyRing, Organization, Outcome, Principal, Reply,
-    RequestContext,
+    AccountInfo, Accounts, Ctx, Identity, KeyRing, Organization, Outcome, Principal, Profile,
+    Reply, RequestContext,
     authz::{
         access::caller_of,
-        check::{explain_own, resolve},
+        check::resolve,
         privileged::{self, derived},
-        profile::Needed,
         question::Question,
     },
     import::{ImportEntity, import},
@@ -90,36 +88,13 @@ impl Sandbox {
         all.map(|(_, entity)| self.identity.face(entity).arn).collect()
     }
 
-    /// Decides a check as a node does. A request to assume one of the account's roles also needs
-    /// its trust policy, as in STS. Returns `None` if the ARN names no principal.
+    /// Decides a check as a node does. Returns `None` if the ARN names no principal.
     pub fn explain(&self, principal: &Arn, question: &Question<'_>) -> Option<Explanation> {
-        let (identity, asked) =
-            (&self.identity, resolve(&self.identity, &self.accounts, principal.as_str())?);
-        let own = question.interpret(identity, &asked, Explanation::bare, explain_own);
-        let Question { action, resource, .. } = *question;
-        let is_assumed =
-            |role: &&Subject| action.eq_ignore_ascii_case(ASSUME) && role.arn.as_str() == resource;
-        let Some(Trust { policy, bindings }) =
-            self.roles.iter().find(is_assumed).and_then(|role| role.trust.as_ref())
-        else {
-            return Some(own);
-        };
-        let (arns, unique_id) = (vec![principal.to_string()], asked.caller.unique_id());
-        let caller = TrustCaller { account: self.account, arns, unique_id };
-        let request =
-            Request { action, resource, context: &question.context(identity, &asked, Needed::ALL) };
-        let trusted = evaluate_trust(&policy.source.alternatives, bindings, &caller, &request);
-        Some(match trusted.grant {
-            None => Explanation::bare(trusted),
-            Some(TrustGrant::Direct) if !own.decision.is_allowed() => {
-                let mut granted = question.interpret(identity, &asked, |own| own, evaluate_granted);
-                granted.statements.extend(
-                    trusted.statements.into_iter().filter(|_| granted.verdict == Verdict::Allow),
-                );
-                Explanation::bare(granted)
-            }
-            Some(TrustGrant::Direct | TrustGrant::Account) => own,
-        })
+        let interner = RefCell::default();
+        let profile = Profile::new(&self.identity, &self.accounts, principal.as_str(), || {
+            interner.borrow_mut()
+        });
+        Some(question.explain(&self.identity, &profile?))
     }
 
     /// Returns each role whose trust policy names the principal, so that the principal needs no

@@ -118,7 +118,8 @@ pub(crate) fn trust_keys(identity: &Identity, role: Entity) -> BTreeSet<String> 
 fn decide(identity: &Identity, grant: v1::Grant, session: Option<&Caller>) -> Option<Needs> {
     let v1::Grant { issuer, at_ms, source_ip, secure_transport, region, user_agent, kind } = grant;
     let source_ip = source_ip.parse().ok();
-    let request = &RequestContext { source_ip, secure_transport, region, user_agent };
+    let request =
+        &RequestContext { source_ip, secure_transport, region, user_agent, ..Default::default() };
     let now = Timestamp::from_ms(at_ms);
     // A decision draws no randomness, seals nothing, and asks only for the role's account.
     let (entropy, keys) = (&Entropy::new([0; 32]), &KeyRing::default());
@@ -217,7 +218,7 @@ pub(crate) fn mentions_user_agent<'a>(
 }
 
 fn facts(request: &RequestContext, now: Timestamp, kind: Kind) -> v1::Grant {
-    let RequestContext { source_ip, secure_transport, region, user_agent: _ } = request;
+    let RequestContext { source_ip, secure_transport, region, .. } = request;
     v1::Grant {
         issuer: None,
         at_ms: now.ms(),

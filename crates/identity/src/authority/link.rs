@@ -115,7 +115,13 @@ impl Authority {
             now: Timestamp::from_ms(at_ms),
             entropy: &Entropy::new([0; 32]),
             caller,
-            request: &RequestContext { source_ip, secure_transport, region, user_agent },
+            request: &RequestContext {
+                source_ip,
+                secure_transport,
+                region,
+                user_agent,
+                ..Default::default()
+            },
             keys: &KeyRing::default(),
             accounts: &Accounts::default(),
         };

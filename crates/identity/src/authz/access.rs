@@ -45,6 +45,8 @@ pub struct WhoCan {
     pub resource: String,
     /// Condition keys. Those that are derived from a principal are not taken from here.
     pub context: Vec<(String, Vec<String>)>,
+    /// See [`Question::absent_keys`].
+    pub absent_keys: Vec<String>,
     /// Which part of the account's principals.
     pub page: Page,
 }
@@ -179,14 +181,18 @@ pub fn access_ends(
 fn holder_at(
     identity: &Identity,
     account: AccountId,
-    WhoCan { action, resource, context, page: _ }: &WhoCan,
+    WhoCan { action, resource, context, absent_keys, page: _ }: &WhoCan,
     ownership: Ownership,
 ) -> impl Fn(Principal, Timestamp) -> Option<Holder> {
     let owner = (ownership == Ownership::Applied).then(|| account_in(resource).unwrap_or(account));
     let context = derived::with_key(identity, (account, action, resource), context);
     move |principal, now| {
-        let question =
-            Question { context: &context, owner, ..Question::new(action, resource, now) };
+        let question = Question {
+            context: &context,
+            absent_keys,
+            owner,
+            ..Question::new(action, resource, now)
+        };
         let asked =
             Asked { caller: caller_of(account, principal), session: None, is_arn_contested: false };
         let decision = question.interpret(identity, &asked, |decision| decision, evaluate);

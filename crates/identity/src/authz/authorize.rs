@@ -178,7 +178,10 @@ pub(crate) fn denied(
     extra: &Extra,
 ) -> Error {
     let arn = ctx.caller.arn(identity);
-    let text = denial_message(decision, arn.as_str(), action, resource);
+    let mut text = denial_message(decision, arn.as_str(), action, resource);
+    text.extend(ctx.request.proxy_ip.map(|proxy| {
+        format!(". aws:SourceIp is unknown, because the proxy {proxy} is not in trusted_proxies")
+    }));
     let context = context(identity, ctx, (action, resource), extra);
     let request = Request { action, resource, context: &context };
     let encoded = authorization_message::encode(identity, ctx, decision, &request);

@@ -11,8 +11,8 @@ use std::sync::Arc;
 
 use model::{AccountId, Arn, Credential, SessionName, Timestamp, UniqueId, UniqueIdKind, fold};
 use policy::{
-    Context, ContextValue, Decision, Explanation, Layer, Layers, Request, SourceLabel, Verdict,
-    evaluate,
+    Context, ContextValue, Decision, Explanation, Layer, Layers, Request, Shown, SourceLabel,
+    Verdict, evaluate,
 };
 
 use crate::{
@@ -21,7 +21,7 @@ use crate::{
         authorize::find_arn,
         principal::{ISSUED, is_for_proven, is_for_temporary},
         profile::Needed,
-        question::Question,
+        question::{Question, is_of_principal},
     },
     sts::{
         federation::possible_keys,
@@ -42,7 +42,8 @@ pub struct CheckRequest {
     pub action: String,
     /// The resource's ARN.
     pub resource: String,
-    /// Condition keys. Those that are derived from the principal are not taken from here.
+    /// All condition keys of the request: any other is absent. Those that derive from the
+    /// principal are not taken from here.
     pub context: Vec<(String, Vec<String>)>,
 }
 
@@ -54,7 +55,8 @@ impl CheckRequest {
     }
 
     fn question(&self, now: Timestamp) -> Question<'_> {
-        Question { context: &self.context, ..Question::new(&self.action, &self.resource, now) }
+        let question = Question::new(&self.action, &self.resource, now);
+        Question { context: &self.context, shown: Shown::ALL, ..question }
     }
 }
 
@@ -103,8 +105,8 @@ pub fn verdict(
     prepared: impl FnOnce(&Caller) -> Option<Arc<Prepared>>,
 ) -> Result<Verdict, Error> {
     let asked @ Asked { caller, session, .. } = &request.target(identity, accounts)?;
-    if asked.is_arn_contested {
-        return Ok(Verdict::ImplicitDeny { layer: Layer::Identity });
+    if asked.is_arn_contested || request.question(now).reads_trust_policy() {
+        return Ok(check(identity, accounts, now, request)?.verdict);
     }
     let CheckRequest { action, resource, .. } = request;
     let context = request.question(now).context(identity, asked, Needed::ALL);
@@ -164,19 +166,20 @@ pub(crate) fn context_of(
     session: Option<&SessionName>,
     given: &[(String, Vec<String>)],
 ) -> Context {
-    partial_context(identity, now, caller, session, given, Needed::ALL)
+    let mut context = Context::new();
+    insert_named(&mut context, identity, now, (caller, session), given, Needed::ALL);
+    context
 }
 
-/// [`context_of`], without the keys that the policies do not mention.
-pub(crate) fn partial_context(
+/// Adds the keys of a question about a named principal, as far as its policies need them.
+pub(crate) fn insert_named(
+    context: &mut Context,
     identity: &Identity,
     now: Timestamp,
-    caller: &Caller,
-    session: Option<&SessionName>,
+    (caller, session): (&Caller, Option<&SessionName>),
     given: &[(String, Vec<String>)],
     needed: Needed<'_>,
-) -> Context {
-    let mut context = Context::new();
+) {
     if let Principal::Role(_) = caller.principal
         && needed.groups.providers
     {
@@ -184,16 +187,16 @@ pub(crate) fn partial_context(
         let prefixes = built_in::KEY_PREFIXES.iter().chain(&origin::KEY_PREFIXES);
         prefixes.chain(&["saml:"]).for_each(|prefix| context.insert_unknown_under(prefix));
     }
-    assume_claims_unknown(&mut context, identity, caller, needed);
+    assume_claims_unknown(context, identity, caller, needed);
     for (key, values) in given {
         if !is_derived(key) {
             context.insert_many(key, values.clone());
         }
     }
-    needed.insert_principal(&mut context, identity, caller, now);
+    needed.insert_principal(context, identity, caller, now);
     match caller.principal {
         Principal::Role(id) => {
-            insert_session(&mut context, id, session, now);
+            insert_session(context, id, session, now);
             // The session may come from any identity provider of the account.
             let keys = needed.groups.providers.then(|| possible_keys(identity, caller.account));
             for key in keys.into_iter().flatten() {
@@ -202,12 +205,11 @@ pub(crate) fn partial_context(
                 }
             }
         }
-        Principal::Root | Principal::User(_) if has_issue_time(&context) => {
-            second_factor::insert(&mut context, Presence::Absent, now);
+        Principal::Root | Principal::User(_) if has_issue_time(context) => {
+            second_factor::insert(context, Presence::Absent, now);
         }
         Principal::Root | Principal::User(_) => {}
     }
-    context
 }
 
 /// A principal that is known only by its name may have signed in with any token.
@@ -294,11 +296,7 @@ fn insert_session(
 
 /// Whether a condition key is the principal's, which the asker does not say.
 pub(crate) fn is_derived(key: &str) -> bool {
-    let key = fold(key);
-    key.starts_with("aws:principal")
-        || key == "aws:username"
-        || key == "aws:userid"
-        || policy::facts::is_of_groups(&key)
+    is_of_principal(&fold(key))
 }
 
 /// The account that a principal's ARN or unique id belongs to, if it exists here.

@@ -121,12 +121,23 @@ pub struct Caller {
 pub struct RequestContext {
     /// Where it came from; a condition on an address that is not known is unknown.
     pub source_ip: Option<IpAddr>,
+    /// The unlisted proxy that hides the source. Conditions never see this address.
+    pub proxy_ip: Option<IpAddr>,
     /// Whether it came over TLS.
     pub secure_transport: bool,
     /// The region of its credential scope; empty if it names none.
     pub region: String,
     /// Its user agent; empty if it names none.
     pub user_agent: String,
+    /// The condition keys of the fields above that a check has not told the node.
+    pub unknown_keys: Vec<&'static str>,
+}
+
+impl RequestContext {
+    /// Returns the address for audit records and for limits on one sender.
+    pub fn sender(&self) -> Option<IpAddr> {
+        self.source_ip.or(self.proxy_ip)
+    }
 }
 
 /// What the control plane knows of an account.
@@ -370,7 +381,14 @@ fn is_global(action: &str) -> bool {
 /// Returns the context keys of a request's connection. AWS: "AWS global condition context keys".
 /// The caller chooses the signature's region, so a global action does not use it.
 pub(crate) fn request_context(request: &RequestContext, action: &str) -> Context {
-    let RequestContext { source_ip, secure_transport, region, user_agent } = request;
+    let RequestContext {
+        source_ip,
+        proxy_ip: _,
+        secure_transport,
+        region,
+        user_agent,
+        unknown_keys,
+    } = request;
     let region = if is_global(action) { Privilege::IAM_REGION } else { region };
     let mut context = Context::with_capacity(USUAL_KEYS);
     match source_ip {
@@ -383,6 +401,7 @@ pub(crate) fn request_context(request: &RequestContext, action: &str) -> Context
             context.insert(key, text);
         }
     }
+    unknown_keys.iter().for_each(|key| context.insert_unknown(key));
     context
 }
 

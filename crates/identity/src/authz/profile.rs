@@ -20,6 +20,7 @@ use crate::{
         effective::{insert_groups, layers_until},
         node_keys::VIA_SERVICE,
         principal::{FEDERATED_PROVIDER, insert_cached_principal, insert_principal},
+        question::is_open,
     },
     state::changes::{Bucket, ChangePosition, of_name},
     sts::{origin, web_identity::SUBJECT_KEYS},
@@ -151,6 +152,8 @@ pub(crate) struct Sources {
     pub(crate) groups: KeyGroups,
     /// The condition keys that a decision on the documents reads, in lower case.
     keys: BTreeSet<String>,
+    /// Those that the node cannot supply from its state.
+    pub(crate) open_keys: Vec<String>,
     pub(super) summaries: Summaries,
 }
 
@@ -165,7 +168,8 @@ impl Sources {
             }
         }
         let groups = KeyGroups::of(&keys.iter().map(String::as_str));
-        Self { layers, groups, keys, summaries: Summaries::default() }
+        let open_keys = keys.iter().filter(|key| is_open(key)).cloned().collect();
+        Self { layers, groups, keys, open_keys, summaries: Summaries::default() }
     }
 
     /// Compares documents by address, because compiled policies refer to them by address.
@@ -195,6 +199,11 @@ fn is_of_provider(key: &str) -> bool {
     key.strip_prefix("aws:").is_none_or(|name| SUBJECT_KEYS.iter().any(|end| name.ends_with(end)))
         || key.eq_ignore_ascii_case(FEDERATED_PROVIDER)
         || origin::KEY_PREFIXES.iter().any(|prefix| key.starts_with(prefix))
+}
+
+/// Returns true if the key ends like one of a token's subject. A provider's host may have no dot.
+fn is_of_subject(key: &str) -> bool {
+    key.rsplit_once(':').is_some_and(|(_, name)| SUBJECT_KEYS.contains(&name))
 }
 
 /// The groups of condition keys that policies mention. A decision skips the other groups.
@@ -233,7 +242,7 @@ impl KeyGroups {
             resource: organization || any(|key| key == "aws:resourceaccount"),
             organization,
             providers: any(is_of_provider),
-            claims: any(facts::is_claim),
+            claims: any(|key| facts::is_claim(key) || is_of_subject(key)),
             memberships: any(facts::is_of_groups),
             via_service: any(|key| key == VIA_SERVICE),
         }

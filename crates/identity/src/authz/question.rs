@@ -2,49 +2,44 @@
 //!
 //! **Invariants.** The compiled path and the interpreter get the same layers, and the same value
 //! for every condition key that a policy mentions. The question cannot set a key that derives from
-//! the principal or from its credential.
+//! the principal or from its credential. A key that it omits is unknown, unless `omitted` finds
+//! proof of its absence.
 
 mod admission;
+mod omitted;
 mod plan;
+mod trust;
 
 use std::sync::Arc;
 
 use model::{AccountId, Arn, Credential, Timestamp, fold};
 use policy::{
     CallerSession, Context, Decision, Document, Explanation, Extended, Layer, Layers, Request,
-    RequestLayers, ResourceLayer, Source, SourceLabel, TrustCaller, Verdict, evaluate,
-    facts::is_claim, needs_no_permission, needs_resource_policy,
+    RequestLayers, ResourceLayer, Shown, Source, SourceLabel, TrustCaller, Verdict, evaluate,
+    needs_no_permission, needs_resource_policy,
 };
 
+pub(crate) use self::omitted::is_open;
+pub use self::omitted::{is_of_credential, is_of_principal};
 pub use crate::authz::node_keys::account_in;
 use crate::{
     Caller, Identity, Principal, Profile, RequestContext, ValidCaller,
     authz::{
         authorize::allowed,
         check::{
-            Asked, assume_claims_unknown, explain_own, has_issue_time, implicit, is_derived,
-            partial_context, precluded_for_session,
+            Asked, assume_claims_unknown, explain_own, has_issue_time, implicit, insert_named,
+            precluded_for_session,
         },
         effective::{everything, layers, session_layer},
         node_keys::NodeKeys,
-        principal::request_context,
         profile::Needed,
     },
     iam::boundary,
-    sts::{
-        federation::possible_keys, origin, provider_claims, web_identity::built_in::KEY_PREFIXES,
-    },
+    sts::federation::possible_keys,
 };
 
-/// The condition keys that only the credential can set, in lower case.
-const CREDENTIAL_KEYS: [&str; 6] = [
-    "aws:assumedroot",
-    "aws:federatedprovider",
-    "aws:multifactorauthage",
-    "aws:multifactorauthpresent",
-    "aws:sourceidentity",
-    "aws:tokenissuetime",
-];
+const DISABLED: &str = "This user is disabled.";
+const IN_CONFLICT: &str = "This principal cannot act until an open conflict about it is resolved.";
 
 /// Whether the rules of [`Question::owner`] apply to a question that has only a principal's name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -74,10 +69,10 @@ pub struct Question<'a> {
     /// The keys whose values the request has but cannot pass on. The keys below one, such as
     /// `KEY/part`, are unknown too.
     pub unreadable_keys: &'a [String],
-    /// If true, a resource key that is neither in `context` nor in `absent_keys` is unknown.
-    pub is_strict: bool,
-    /// The keys that the resource lacks, or prefixes with a final `*`. For a principal by name, an
-    /// entry that begins with a provider's host also covers claims.
+    /// The keys that are absent if `context` omits them, because the node has read the request.
+    pub shown: Shown,
+    /// The keys that the caller declares absent, or prefixes with a final `*`. For a principal by
+    /// name, only an entry that begins with a provider's host covers that provider's claims.
     pub absent_keys: &'a [String],
     /// The name under which the credential's role session acts, in place of its own.
     pub session_name: Option<&'a str>,
@@ -101,7 +96,7 @@ impl<'a> Question<'a> {
             context: &[],
             unknown_keys: &[],
             unreadable_keys: &[],
-            is_strict: false,
+            shown: Shown::NOTHING,
             absent_keys: &[],
             session_name: None,
             owner: None,
@@ -127,7 +122,13 @@ impl<'a> Question<'a> {
 
     /// Runs the interpreter on the current state, and explains its decision.
     pub fn explain(&self, identity: &Identity, profile: &Profile) -> Explanation {
-        self.interpret(identity, &profile.asked(), Explanation::bare, explain_own)
+        let asked = profile.asked();
+        if profile.can_act {
+            return self.interpret(identity, &asked, trust::explained, explain_own);
+        }
+        let is_disabled = asked.caller.entity().is_some_and(|user| identity.is_disabled(user));
+        let cause = if is_disabled { DISABLED } else { IN_CONFLICT };
+        Explanation { preclusion: Some(cause), ..Explanation::bare(implicit(Layer::Identity)) }
     }
 
     fn compiled(
@@ -136,13 +137,14 @@ impl<'a> Question<'a> {
         profile: &Profile,
         decide: impl FnOnce(&Extended<'_>, &Layers, &Request<'_>) -> Decision,
     ) -> Decision {
-        let asked = profile.asked();
-        let Some((prepared, sources)) = profile.policies(self.now) else {
-            return self.interpret(identity, &asked, |decision| decision, evaluate);
-        };
         if !profile.can_act {
             return implicit(Layer::Identity);
         }
+        let asked = profile.asked();
+        let policies = profile.policies(self.now).filter(|_| !self.reads_trust_policy());
+        let Some((prepared, sources)) = policies else {
+            return self.interpret(identity, &asked, |decision| decision, evaluate);
+        };
         let session = self.session_layer(identity, &asked);
         let needed = match (&session, self.resource_policy) {
             (None, None) => Needed { groups: sources.groups, principal: Some(&profile.keys) },
@@ -174,13 +176,19 @@ impl<'a> Question<'a> {
             return bare(decision);
         }
         let session = self.session_layer(identity, asked);
+        let request = Request { action: self.action, resource: self.resource, context };
+        if self.reads_trust_policy() {
+            let own = layers(identity, &asked.caller, self.now).unwrap_or_default();
+            let own = &Layers { session, ..own };
+            let by_trust = self.decide_by_trust(identity, asked, own, &request);
+            return by_trust.map_or_else(|| decide(own, &request), bare);
+        }
         let resource = self.resource_layer(identity, asked, context);
         let base = match layers(identity, &asked.caller, self.now) {
             Some(base) => base,
             None if session.is_none() && resource.is_none() => return bare(allowed()),
             None => Layers { identity: vec![everything()], ..Layers::default() },
         };
-        let request = Request { action: self.action, resource: self.resource, context };
         decide(&Layers { session, resource, ..base }, &request)
     }
 
@@ -195,15 +203,25 @@ impl<'a> Question<'a> {
         needed: Needed<'_>,
     ) -> Context {
         let Asked { caller, session, .. } = asked;
-        let mut context = match self.caller() {
-            None => {
-                partial_context(identity, self.now, caller, session.as_ref(), self.context, needed)
-            }
-            Some(caller) if needed.groups.any => self.credential_context(identity, caller, needed),
-            Some(_) => Context::new(),
+        let mut context = match needed.groups.any {
+            true => self.empty_context(identity, caller.account, needed),
+            false => Context::new(),
         };
-        if needed.groups.any {
-            self.apply_omissions(&mut context, identity, caller.account, needed);
+        match self.caller() {
+            None => {
+                let named = (caller, session.as_ref());
+                insert_named(&mut context, identity, self.now, named, self.context, needed);
+            }
+            Some(caller) if needed.groups.any => {
+                self.insert_credential(&mut context, identity, caller, needed);
+            }
+            Some(_) => {}
+        }
+        if needed.groups.providers {
+            self.declare_provider_keys(&mut context);
+        }
+        if needed.groups.any && self.reads_trust_policy() {
+            self.insert_role_tags(&mut context, identity);
         }
         if let Some(name) = self.session_name {
             context.insert("aws:userid", format!("{}:{name}", caller.unique_id()));
@@ -218,33 +236,6 @@ impl<'a> Question<'a> {
         context
     }
 
-    /// Decides whether the keys that the question omits are absent or unknown.
-    fn apply_omissions(
-        &self,
-        context: &mut Context,
-        identity: &Identity,
-        account: AccountId,
-        needed: Needed<'_>,
-    ) {
-        let absent = self.absent_keys.iter().map(String::as_str);
-        if self.caller().is_none_or(is_vouched_by_name) {
-            let claims = absent.clone().chain(self.empty_keys()).filter(|key| is_claim(key));
-            claims.for_each(|key| context.assume_absent(key));
-        }
-        if self.is_strict {
-            let claims = needed.groups.claims.then(|| provider_claims::patterns(identity, account));
-            let claims = claims.iter().flatten().map(String::as_str);
-            context.make_strict(absent.chain(self.empty_keys()).chain(claims));
-        }
-    }
-
-    /// Returns the keys that `context` gives as an empty list.
-    fn empty_keys(&self) -> impl Iterator<Item = &str> {
-        let empty =
-            self.context.iter().filter(|(key, values)| values.is_empty() && !key.ends_with('*'));
-        empty.map(|(key, _)| key.as_str())
-    }
-
     /// Returns the ARN under which the credential acts.
     pub fn principal_arn(&self, identity: &Identity) -> Option<String> {
         let own = self.credential?.arn(identity);
@@ -254,21 +245,16 @@ impl<'a> Question<'a> {
         })
     }
 
-    fn credential_context(
+    fn insert_credential(
         &self,
+        context: &mut Context,
         identity: &Identity,
         caller: &Caller,
         needed: Needed<'_>,
-    ) -> Context {
-        let connection = self.connection.map(|request| request_context(request, self.action));
-        let mut context = connection.unwrap_or_default();
+    ) {
         for (key, values) in self.context {
             let key = fold(key);
-            let is_claim = KEY_PREFIXES
-                .iter()
-                .chain(&origin::KEY_PREFIXES)
-                .any(|prefix| key.starts_with(prefix));
-            if !is_claim && !is_derived(&key) && !CREDENTIAL_KEYS.contains(&key.as_str()) {
+            if !is_of_principal(&key) && !is_of_credential(&key) {
                 context.insert_many(&key, values);
             }
         }
@@ -278,11 +264,10 @@ impl<'a> Question<'a> {
                 .for_each(|key| context.insert_many(&key, None::<String>));
         }
         if is_vouched_by_name(caller) {
-            assume_claims_unknown(&mut context, identity, caller, needed);
+            assume_claims_unknown(context, identity, caller, needed);
         }
         self.unknown_keys.iter().for_each(|prefix| context.insert_unknown_under(prefix));
-        needed.insert_principal(&mut context, identity, caller, self.now);
-        context
+        needed.insert_principal(context, identity, caller, self.now);
     }
 
     /// Returns the decision if no policy can change it.

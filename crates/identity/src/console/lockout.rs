@@ -89,7 +89,7 @@ impl Failures {
 
     fn source(&self, ctx: &Ctx<'_>) -> String {
         let is_root = self.owner.id == UniqueId::root(self.owner.account);
-        let source = ctx.request.source_ip.filter(|_| is_root);
+        let source = ctx.request.sender().filter(|_| is_root);
         source.map(|ip| super::client_network(ip).to_string()).unwrap_or_default()
     }
 }

@@ -246,7 +246,7 @@ impl Step<'_> {
         }
         let sign_in = v1::RecentSignIn {
             at_ms: ctx.now.ms(),
-            source_ip: ctx.request.source_ip.map(|ip| ip.to_string()).unwrap_or_default(),
+            source_ip: ctx.request.sender().map(|ip| ip.to_string()).unwrap_or_default(),
             used_mfa: mfa.is_some(),
             failures: failures.all().count().try_into().unwrap_or(u32::MAX),
         };

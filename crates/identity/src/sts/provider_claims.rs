@@ -15,7 +15,7 @@ use crate::{
     sts::{
         federation::{Keys, insert_federation, insert_keys},
         saml_assertion::SESSION_KEYS,
-        web_identity::{SESSION_NAME, SUBJECT_KEYS, built_in},
+        web_identity::{SESSION_NAME, SUBJECT_KEYS, built_in, possible_keys},
     },
 };
 
@@ -124,7 +124,9 @@ pub(crate) fn prefixes(identity: &Identity, account: AccountId) -> impl Iterator
 /// Returns a pattern for the claims of each provider, built-in ones included.
 pub(crate) fn patterns(identity: &Identity, account: AccountId) -> Vec<String> {
     let all = prefixes(identity, account).chain(built_in::KEY_PREFIXES.map(str::to_owned));
-    all.map(|prefix| prefix + "*").collect()
+    // A host without a dot shares its prefix with an application's keys.
+    let of_subjects = possible_keys(identity, account).filter(|key| !facts::is_claim(key));
+    all.map(|prefix| prefix + "*").chain(of_subjects).collect()
 }
 
 fn insert_unknown(context: &mut Context, prefix: &str) {

@@ -47,7 +47,13 @@ fn who(history: &History, action: &str, max_items: usize) -> Vec<String> {
     let mut found = Vec::new();
     loop {
         let (action, resource) = (action.to_owned(), "*".to_owned());
-        let question = WhoCan { action, resource, context: Vec::new(), page: page.clone() };
+        let question = WhoCan {
+            action,
+            resource,
+            context: Vec::new(),
+            absent_keys: Vec::new(),
+            page: page.clone(),
+        };
         let listing = who_can(identity, history.now(), ACCOUNT.parse().unwrap(), &question);
         found.extend(listing.items.iter().map(|holder| holder.arn.to_string()));
         page.marker = listing.next;

@@ -102,7 +102,13 @@ fn a_chain_that_is_too_long_is_a_gap() {
         let (identity, at) =
             (&history.replicas[0].identity, (ACCOUNT.parse().unwrap(), history.now()));
         let (action, resource) = (format!("s3:Get{last}"), "*".to_owned());
-        let question = WhoCan { action, resource, context: Vec::new(), page: Page::default() };
+        let question = WhoCan {
+            action,
+            resource,
+            context: Vec::new(),
+            absent_keys: Vec::new(),
+            page: Page::default(),
+        };
         let mut reach =
             Reach::start(identity, at, &question, (Ownership::Ignored, &mut Vec::new())).unwrap();
         reach.account.read_page(identity);

@@ -124,6 +124,7 @@ impl History {
                 secure_transport: true,
                 region: "us-east-1".to_owned(),
                 user_agent: String::new(),
+                ..RequestContext::default()
             },
             made_keys: Vec::new(),
             opened: BTreeMap::new(),

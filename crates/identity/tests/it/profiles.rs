@@ -29,9 +29,19 @@ impl Profiles {
         let read = || Profile::new(identity, accounts, principal, || interner.borrow_mut());
         let cached = self.0.remove(principal).filter(|profile| profile.is_current(identity));
         let profile = cached.or_else(|| read().map(Arc::new));
-        let question = Question { context, ..Question::new(action, resource, now) };
+        let strict = Question { context, ..Question::new(action, resource, now) };
+        let question = Question { shown: policy::Shown::ALL, ..strict };
         let decided = profile.as_ref().map(|profile| question.decision(identity, profile));
         assert_eq!(decided, check(identity, accounts, now, request).ok(), "{request:?}");
+
+        if let Some((profile, closed)) = profile.as_ref().zip(decided.as_ref()) {
+            let open = strict.decision(identity, profile);
+            assert_eq!(open, strict.explain(identity, profile).decision, "{request:?}");
+            assert!(
+                closed.is_allowed() || !open.is_allowed(),
+                "an unknown key allows: {request:?}"
+            );
+        }
         let answered = (decided, now, identity.change_position());
         if let Some((earlier, then, position)) = self.1.insert(format!("{request:?}"), answered)
             && let Some(profile) = &profile

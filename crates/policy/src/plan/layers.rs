@@ -44,9 +44,10 @@ pub fn plan(
     if budget.is_exhausted() { Err(PlanError::TooManySteps) } else { filter.checked() }
 }
 
-/// Returns the resource keys, in lower case, that are unknown only because a strict `context` omits
-/// them, and that a statement about the action and some row uses.
-pub fn undeclared_keys(
+/// Returns the unknown keys, in lower case, whose values could gain `action` on some row. They
+/// are those of each `Deny` that may apply, and of each `Allow` that may apply in a layer which
+/// does not allow every row yet. A `Deny` that certainly covers every row leaves none.
+pub fn lacked_keys(
     layers: &Layers,
     action: &str,
     rows: &Rows,
@@ -55,17 +56,45 @@ pub fn undeclared_keys(
     let budget = Budget::new(DECISION_STEPS_MAX);
     let planner = Planner { rows, context, budget: &budget, chosen: None, counts: &[] };
     let resource = LazyCell::new(|| atoms(&rows.resource));
-    let mut all = BTreeSet::new();
-    let effects = [Effect::Deny, Effect::Allow].into_iter();
-    for statement in effects.flat_map(|effect| statements(layers.sources(), effect)) {
-        let conditions = statement.conditions.iter();
-        let patterns = conditions.clone().flat_map(|it| it.patterns()).chain(resources(statement));
-        let keys = conditions.map(|it| it.key()).chain(patterns.flat_map(Pattern::variables));
-        let mut keys = keys.filter(|key| context.is_undeclared(key)).peekable();
-        let question = || Question { planner, action, resource: &resource };
-        if keys.peek().is_some() && question().fits(statement, Bound::Possibly) != Filter::None {
-            all.extend(keys.map(str::to_owned));
+    let question = || Question { planner, action, resource: &resource };
+    let open_keys = |sources, effect| {
+        let mut all = BTreeSet::new();
+        for statement in statements(sources, effect) {
+            let mut keys = statement.read_keys().filter(|key| context.is_unknown(key)).peekable();
+            if keys.peek().is_some()
+                && question().applies(statement, Bound::Possibly) != Filter::None
+            {
+                all.extend(keys.map(str::to_owned));
+            }
         }
+        all
+    };
+    let Layers { identity, boundary, session, guard_rails, resource: of_resource } = layers;
+    let own = [identity.as_slice()]
+        .into_iter()
+        .chain(boundary.iter().flatten().map(slice::from_ref))
+        .chain(session.as_deref())
+        .chain(guard_rails.iter().flatten().map(Vec::as_slice));
+    let covers_all = |sources, effect| {
+        statements(sources, effect)
+            .any(|it| question().applies(it, Bound::Certainly) == Filter::All)
+    };
+    let mut all = BTreeSet::new();
+    for sources in own.clone() {
+        let of_allows = open_keys(sources, Effect::Allow);
+        if !of_allows.is_empty() && !covers_all(sources, Effect::Allow) {
+            all.extend(of_allows);
+        }
+        all.extend(open_keys(sources, Effect::Deny));
+    }
+    // A statement of the resource's policy may be about another principal, so it settles nothing.
+    if let Some(layer) = of_resource {
+        all.extend(
+            [Effect::Allow, Effect::Deny].into_iter().flat_map(|it| open_keys(&layer.sources, it)),
+        );
+    }
+    if !all.is_empty() && own.into_iter().any(|sources| covers_all(sources, Effect::Deny)) {
+        all.clear();
     }
     all
 }

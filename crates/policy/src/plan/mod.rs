@@ -36,7 +36,7 @@ use thiserror::Error;
 pub use self::{
     column::{Column, ColumnType, Relation},
     filter::{Filter, Number, Part, Test},
-    layers::{plan, undeclared_keys},
+    layers::{lacked_keys, plan},
     rows::{BadRows, Rows},
     sql::{Dialect, Sql},
 };
@@ -89,6 +89,9 @@ pub enum PlanError {
     /// Plans do not read resource policies.
     #[error("a plan cannot include a resource policy")]
     ResourcePolicy,
+    /// Each role has a trust policy of its own, which a check reads.
+    #[error("the action needs each role's trust policy, which only a check reads")]
+    TrustPolicy,
     /// PostgreSQL rejects the character, and SQLite's `GLOB` stops at it.
     #[error("a value has the character U+0000, which SQL cannot compare")]
     NulCharacter,

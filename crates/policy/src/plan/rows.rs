@@ -14,7 +14,7 @@ use super::{
     Column, ColumnType, Part,
     column::{List, Relation},
 };
-use crate::{context::covers, facts, pattern::ARN_COLONS};
+use crate::{context::covers, facts, is_assumption, pattern::ARN_COLONS};
 
 const COLUMNS_MAX: usize = 100;
 const ABSENT_KEYS_MAX: usize = 200;
@@ -160,6 +160,24 @@ impl Rows {
     pub fn has_fixed_account(&self) -> bool {
         let prefix = self.prefix();
         self.has_fixed_fields() || !(prefix.starts_with("arn:") || "arn:".starts_with(prefix))
+    }
+
+    /// Returns true if a row may be a role whose trust policy must allow `action`.
+    pub fn may_be_assumed(&self, action: &str) -> bool {
+        const ROLE: &str = "arn:aws:iam:::role/";
+        let prefix = self.prefix();
+        if self.has_fixed_resource() {
+            return is_assumption(action, prefix);
+        }
+        let parts = Vec::from_iter(prefix.splitn(ARN_COLONS + 1, ':'));
+        let may_be_role = match parts[..] {
+            [_, _, service, _, _, name] => {
+                service == "iam" && (name.starts_with("role/") || "role/".starts_with(name))
+            }
+            [_, _, service, _, ..] => service == "iam",
+            _ => true,
+        };
+        may_be_role && is_assumption(action, ROLE)
     }
 
     /// Returns true if no row can change the first five fields of its ARN.

@@ -330,7 +330,7 @@ impl AwsHttp {
             return Ok(false);
         }
         let _share =
-            self.unsigned_slot(context.source_ip.unwrap_or(Ipv4Addr::UNSPECIFIED.into()))?;
+            self.unsigned_slot(context.sender().unwrap_or(Ipv4Addr::UNSPECIFIED.into()))?;
         if let Some(token) = token {
             Box::pin(dispatch::reached(&self.core, token)).await?;
         }

@@ -99,11 +99,14 @@ fn requester<T>(guard: &Guard, request: &Request<T>) -> Result<Requester, Status
         guard.cluster.core.gate().get().inspect(|gate| gate.start_timing());
         let client = request.extensions().get::<rpc::peer::Client>();
         let peer = || request.remote_addr().map(|address| address.ip().to_canonical());
+        let proxy_ip = client.filter(|client| client.is_proxy).map(|client| client.address);
+        let address = client.map(|client| client.address).or_else(peer);
         let context = RequestContext {
-            source_ip: client.map(|client| client.address).or_else(peer),
+            source_ip: address.filter(|_| proxy_ip.is_none()),
+            proxy_ip,
             secure_transport: client.is_none_or(|client| client.secure),
             region: region.clone(),
-            user_agent: String::new(),
+            ..RequestContext::default()
         };
         return Ok(Requester::Caller(Box::new(caller.clone()), context));
     }

@@ -29,8 +29,8 @@ use tokio::{
 };
 
 pub(crate) use self::port::{Port, UnixPort};
-pub(crate) use self::proxies::FORWARDED_FOR;
 pub use self::proxies::Proxies;
+pub(crate) use self::proxies::{FORWARDED_FOR, Sender};
 pub(crate) use self::streamed::StreamedBody;
 use crate::{
     crypto::server_certificate::ServerCertificate, observability::metrics::Count,
@@ -108,6 +108,8 @@ struct Shared<H> {
 pub struct Client {
     /// The client's address; behind a trusted proxy, the forwarded one.
     pub address: SocketAddr,
+    /// True if that address is an unlisted proxy's, so that the client's own is unknown.
+    pub(crate) is_proxy: bool,
     /// True if the client used TLS.
     pub secure: bool,
     /// The address and the transport of the connection itself.
@@ -121,13 +123,19 @@ impl Client {
         let address = SocketAddr::from((std::net::Ipv4Addr::LOCALHOST, 0));
         let permit = Arc::new(Semaphore::new(1)).try_acquire_owned().expect("it has one permit");
         let place = Arc::new((permit, Shares::new(1).none(address.ip())));
-        Self { address, secure: false, connection: (address, false), _place: place }
+        Self {
+            address,
+            is_proxy: false,
+            secure: false,
+            connection: (address, false),
+            _place: place,
+        }
     }
 
     /// Returns the other end of the connection, ignoring the forwarding headers.
     pub(crate) fn peer(&self) -> Self {
         let (address, secure) = self.connection;
-        Self { address, secure, ..self.clone() }
+        Self { address, is_proxy: false, secure, ..self.clone() }
     }
 }
 
@@ -239,7 +247,10 @@ async fn accept<P: Port>(
         return Ok(None);
     }
     let (connection, place) = ((address, false), Arc::new((permit, share)));
-    Ok(Some((stream, Client { address, secure: false, connection, _place: place })))
+    Ok(Some((
+        stream,
+        Client { address, is_proxy: false, secure: false, connection, _place: place },
+    )))
 }
 
 fn log_panic(ended: Result<(), tokio::task::JoinError>) {

@@ -2,8 +2,8 @@
 
 use aws_api::{ApiError, sigv4::ClientRequest};
 use identity::{Caller, RequestContext, directory::UserKey};
-use model::{AccountId, Secret};
-use policy::{Decision, Explanation, Layer, Verdict};
+use model::{AccountId, Secret, fold};
+use policy::{Decision, Explanation, Layer, Shown, Verdict};
 use thiserror::Error;
 
 use crate::{
@@ -79,8 +79,8 @@ pub struct Check {
     pub unknown_keys: &'static [&'static str],
     /// See [`identity::authz::question::Question::unreadable_keys`].
     pub unreadable_keys: Vec<String>,
-    /// See [`identity::authz::question::Question::is_strict`].
-    pub is_strict: bool,
+    /// See [`identity::authz::question::Question::shown`].
+    pub shown: Shown,
     /// See [`identity::authz::question::Question::absent_keys`].
     pub absent_keys: Vec<String>,
     /// The resource's policy, as JSON.
@@ -105,7 +105,7 @@ impl Check {
             context: Vec::new(),
             unknown_keys: &[],
             unreadable_keys: Vec::new(),
-            is_strict: false,
+            shown: Shown::NOTHING,
             absent_keys: Vec::new(),
             resource_policy: None,
             resource_account: None,
@@ -113,6 +113,12 @@ impl Check {
             wait_ms: 0,
             detail: Detail::Verdict,
         }
+    }
+
+    /// Returns those of an answer's lacked keys that the caller has not itself called unknown.
+    pub(crate) fn undeclared(&self, mut lacked_keys: Vec<String>) -> Vec<String> {
+        lacked_keys.retain(|key| !self.unreadable_keys.iter().any(|own| fold(own) == *key));
+        lacked_keys
     }
 
     /// Returns true if deciding it may need a timer or a connection.
@@ -156,11 +162,18 @@ pub struct Answer {
     pub principal: Option<String>,
     /// The rule and the keys of a JWT, for an explanation.
     pub token: Option<Box<wire::v1::TokenReading>>,
+    /// For a denial: the unknown keys that could change it. They are empty for a principal of
+    /// another account, whose policies the requester must not learn.
+    pub lacked_keys: Vec<String>,
 }
 
 impl Answer {
+    pub(super) fn new(decided: Decided) -> Self {
+        Self { decided, principal: None, token: None, lacked_keys: Vec::new() }
+    }
+
     pub(super) fn unidentified(error: ApiError) -> Self {
-        Self { decided: Decided::Unidentified(Box::new(error)), principal: None, token: None }
+        Self::new(Decided::Unidentified(Box::new(error)))
     }
 
     /// Returns the verdict.

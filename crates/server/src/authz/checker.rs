@@ -29,6 +29,8 @@ use crate::{
     usage::{region::is_region, service_uses::ServiceUses},
 };
 
+/// The most keys that one denial or plan names.
+pub(super) const LACKED_KEYS_MAX: usize = 20;
 const CREDENTIALS_MAX: usize = 10_000;
 /// A longer session has large policies, which would take too much of the cache's memory.
 const CACHED_CLAIMS_BYTES_MAX: usize = 1536;
@@ -149,23 +151,25 @@ impl Checker {
         resource_policy: Option<&Arc<Document>>,
     ) -> Answer {
         let identity = call.node.identity();
-        let decide = |Asked { question, profile, is_own }: Asked<'_>| match if is_own {
-            check.detail
-        } else {
-            Detail::Verdict
-        } {
-            Detail::Verdict | Detail::Probe => {
-                Decided::Verdict(question.verdict(identity, profile))
+        let decide = |Asked { question, profile, is_own }: Asked<'_>| {
+            let detail = if is_own { check.detail } else { Detail::Probe };
+            let mut answer = Answer::new(match detail {
+                Detail::Verdict | Detail::Probe => {
+                    Decided::Verdict(question.verdict(identity, profile))
+                }
+                Detail::Statements => Decided::Statements(question.decision(identity, profile)),
+                Detail::Explanation => {
+                    Decided::Explanation(Box::new(question.explain(identity, profile)))
+                }
+            });
+            if detail != Detail::Probe && !answer.is_allowed() {
+                let keys = question.lacked_keys(identity, profile);
+                answer.lacked_keys.extend(keys.into_iter().take(LACKED_KEYS_MAX));
             }
-            Detail::Statements => Decided::Statements(question.decision(identity, profile)),
-            Detail::Explanation => {
-                Decided::Explanation(Box::new(question.explain(identity, profile)))
-            }
+            answer
         };
-        self.ask(call, subject, check, resource_policy, decide).map_or_else(
-            Answer::unidentified,
-            |(decided, principal)| Answer { decided, principal, token: None },
-        )
+        self.ask(call, subject, check, resource_policy, decide)
+            .map_or_else(Answer::unidentified, |(answer, principal)| Answer { principal, ..answer })
     }
 
     /// Finds the principal and passes its question to `answer`. It also returns the ARN of a
@@ -214,7 +218,7 @@ impl Checker {
         let question = Question {
             credential,
             session_name: session_name.as_deref(),
-            is_strict: check.is_strict,
+            shown: check.shown,
             absent_keys: &check.absent_keys,
             context: &check.context,
             unknown_keys: check.unknown_keys,
@@ -223,6 +227,9 @@ impl Checker {
             resource_policy,
             ..Question::new(&check.action, &check.resource, now)
         };
+        if question.reads_trust_policy() {
+            basis.is_unknown();
+        }
         if !matches!(check.detail, Detail::Explanation | Detail::Probe) {
             self.record_use(&profile, check, now);
         }

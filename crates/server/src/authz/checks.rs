@@ -7,7 +7,6 @@
 mod authenticate;
 pub(crate) mod plan;
 mod subjects;
-mod undeclared;
 
 use std::{
     slice,

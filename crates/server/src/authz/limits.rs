@@ -17,7 +17,7 @@ const ACTION_BYTES_MAX: usize = 256;
 /// The longest condition key, in bytes.
 const CONTEXT_KEY_BYTES_MAX: usize = 256;
 /// The longest value of a condition key, in bytes.
-const CONTEXT_VALUE_BYTES_MAX: usize = 2048;
+pub(crate) const CONTEXT_VALUE_BYTES_MAX: usize = 2048;
 /// The longest resource policy, in bytes. AWS's largest, a KMS key policy, has 32,768.
 const POLICY_BYTES_MAX: usize = 64 << 10;
 /// The method, URL and headers of a signed request together, in bytes.

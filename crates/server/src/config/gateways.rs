@@ -42,7 +42,7 @@ pub struct GatewayFlags {
     /// The route rules for Envoy and forward-auth, as a TOML array of tables with `service`,
     /// `methods`, `path`, and either `action` and `resource` or `public`. `preflight` lets CORS
     /// preflights pass. The first match applies. The node reloads the `[gateways]` table when its
-    /// configuration file changes. `absent` lists the condition keys that the resource lacks.
+    /// configuration file changes. `absent` lists the condition keys that the request lacks.
     #[arg(long, env = "WRIT_GATEWAYS_ROUTES", value_parser = parse_tables::<Route>)]
     pub gateways_routes: Option<Box<[Route]>>,
     /// The host names for the built-in S3 rules: `NAME` for path-style requests, and `*.NAME` for

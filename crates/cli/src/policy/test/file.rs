@@ -35,6 +35,9 @@ pub(super) struct Content {
     /// Keys for every test. Proofs do not use them.
     #[serde(default)]
     pub(super) context: Table,
+    /// Absent keys for every test.
+    #[serde(default)]
+    pub(super) absent: Vec<String>,
     #[serde(default)]
     pub(super) test: Vec<Spanned<Test>>,
     #[serde(default)]
@@ -51,8 +54,7 @@ pub(super) struct Test {
     pub(super) resource: Option<Value>,
     #[serde(default)]
     pub(super) context: Table,
-    #[serde(default)]
-    pub(super) strict: bool,
+    pub(super) strict: Option<bool>,
     #[serde(default)]
     pub(super) absent: Vec<String>,
     pub(super) resource_policy: Option<Spanned<PathBuf>>,

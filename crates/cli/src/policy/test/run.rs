@@ -6,7 +6,7 @@ use std::{
 };
 
 use ::policy::{
-    ContextValue, Document, DocumentKind, Explanation, Layers, MatchedStatement, Source,
+    ContextValue, Document, DocumentKind, Explanation, Layers, MatchedStatement, Shown, Source,
     SourceLabel, Verdict, analysis::Analyzer, catalog::Catalog, review_claim,
 };
 use identity::authz::question::Question;
@@ -95,8 +95,12 @@ impl Runner {
             let question = Question {
                 context,
                 resource_policy,
-                is_strict: spanned.get_ref().strict,
-                absent_keys: &spanned.get_ref().absent,
+                shown: if spanned.get_ref().strict == Some(false) {
+                    Shown::ALL
+                } else {
+                    Shown::NOTHING
+                },
+                absent_keys: &[&file.content.absent[..], &spanned.get_ref().absent].concat(),
                 ..Question::new(action, resource, self.now)
             };
             let explanation = subject.explain(principal.as_ref(), question)?;
@@ -207,15 +211,21 @@ impl Runner {
     }
 
     /// Returns the verdict with its statements, or with the changes that would allow the request.
-    fn why(&self, Explanation { decision, near_misses, .. }: &Explanation) -> String {
+    fn why(&self, explanation: &Explanation) -> String {
+        let Explanation { decision, near_misses, contested_keys, preclusion, .. } = explanation;
         let mut text = match decision.verdict {
             Verdict::Allow => "allow".to_owned(),
             Verdict::ExplicitDeny { .. } => "explicit-deny".to_owned(),
-            Verdict::ImplicitDeny { layer } => {
-                format!("implicit-deny\n  no {} allows it", layer_name(layer))
-            }
+            Verdict::ImplicitDeny { layer } => match preclusion {
+                Some(cause) => format!("implicit-deny\n  {cause}"),
+                None => format!("implicit-deny\n  no {} allows it", layer_name(layer)),
+            },
         };
         text.extend(decision.statements.iter().map(|one| format!("\n  by {}", self.place(one))));
+        if !decision.is_allowed() && !contested_keys.is_empty() {
+            let keys = contested_keys.join(", ");
+            text += &format!("\n  unknown: {keys} (add each to `context` or to `absent`)");
+        }
         for miss in near_misses {
             let changes = miss.changes.iter().map(|change| {
                 let found = match &change.found {

@@ -3,7 +3,7 @@
 use std::{path::PathBuf, sync::Arc};
 
 use ::policy::{
-    Context, Document, DocumentKind, Explanation, Layers, Request, Source, SourceLabel,
+    Context, Document, DocumentKind, Explanation, Layers, Request, Shown, Source, SourceLabel,
     analysis::{Analyzer, Assumption, Requests},
     explain,
 };
@@ -15,6 +15,7 @@ use super::file::TestFile;
 use crate::{Dump, Error, policy};
 
 const TIME_KEY: &str = "aws:currenttime";
+const VIA_SERVICE: &str = "aws:viaawsservice";
 
 pub(super) enum Subject {
     Files(Box<Layers>),
@@ -101,14 +102,15 @@ impl Subject {
                 .explain(principal, &Question { now, ..question })
                 .ok_or_else(|| format!("{principal} is missing")),
             (Self::Files(layers), _) if question.resource_policy.is_none() => {
-                let mut context = Context::new();
+                let given = question.context.iter().map(|(key, _)| key);
+                let absent = given.chain(question.absent_keys).map(String::as_str);
+                let mut context = Context::strict([question.shown, Shown::NOTHING], absent);
                 context.insert(TIME_KEY, now.to_string());
                 context.insert("aws:EpochTime", now.secs().to_string());
-                context.insert("aws:ViaAWSService", "false");
                 question.context.iter().for_each(|(key, values)| context.insert_many(key, values));
-                if question.is_strict {
-                    let given = question.context.iter().map(|(key, _)| key);
-                    context.make_strict(given.chain(question.absent_keys).map(String::as_str));
+                // As at a node, a request that lacks this key came from no AWS service.
+                if context.get(VIA_SERVICE).is_none() {
+                    context.insert(VIA_SERVICE, "false");
                 }
                 Ok(explain(layers, &Request { action, resource, context: &context }))
             }

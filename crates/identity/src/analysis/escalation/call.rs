@@ -162,6 +162,7 @@ impl Call {
             secure_transport: value(keys, "aws:SecureTransport") != Some("false"),
             region: value(keys, "aws:RequestedRegion").unwrap_or(Privilege::IAM_REGION).to_owned(),
             user_agent: value(keys, "aws:UserAgent").unwrap_or_default().to_owned(),
+            ..RequestContext::default()
         };
         let origin = (&arrange(actor, keys, now), &request, now);
         let seed = [&*self.action, &self.resource].concat();

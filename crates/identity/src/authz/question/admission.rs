@@ -3,13 +3,15 @@
 //! **Invariants.** A quarantine or a revocation of sessions refuses the caller. A `Deny` that
 //! leaves it any action of the service, on any row, does not.
 
+use std::collections::BTreeSet;
+
 use policy::{
-    Context, Layer, Layers, Verdict,
+    Context, Layer, Layers, Shown, Verdict,
     analysis::{Analyzer, Answer, Policies, Requests, Texts},
     facts::{is_claim, is_of_resource},
 };
 
-use super::Question;
+use super::{Question, is_of_credential};
 use crate::{
     Identity, Profile,
     authz::{
@@ -23,8 +25,8 @@ use crate::{
 const STEPS_MAX: u64 = 1 << 18;
 
 impl Question<'_> {
-    /// Allows a principal that can act, unless it is denied an action of no service, and every
-    /// request to the service of the question's action.
+    /// Allows a principal that can act, unless it is denied every request to the service of the
+    /// question's action.
     pub fn admission(&self, identity: &Identity, profile: &Profile) -> Verdict {
         let asked = profile.asked();
         if !profile.can_act {
@@ -33,14 +35,26 @@ impl Question<'_> {
         if let Some(decision) = self.precluded(identity, &asked, &Context::new()) {
             return decision.verdict;
         }
-        let verdicts = [self.action, "no-service:Authenticate"]
-            .map(|action| Question { action, ..*self }.verdict(identity, profile));
-        let is_denied = verdicts.iter().all(|it| matches!(it, Verdict::ExplicitDeny { .. }));
-        if is_denied && !self.escapes_denies(identity, &asked) {
-            verdicts[0]
-        } else {
-            Verdict::Allow
+        let question = Self { shown: Shown(is_of_request), ..*self };
+        match self.verdict(identity, profile) {
+            denied @ Verdict::ExplicitDeny { .. } if !question.escapes_denies(identity, &asked) => {
+                denied
+            }
+            Verdict::Allow | Verdict::ExplicitDeny { .. } | Verdict::ImplicitDeny { .. } => {
+                Verdict::Allow
+            }
         }
+    }
+
+    /// As [`Self::lacked_keys`], without the keys that only a later check of the caller can give.
+    pub fn keys_lacked_for_admission(
+        &self,
+        identity: &Identity,
+        profile: &Profile,
+    ) -> BTreeSet<String> {
+        let mut keys = self.lacked_keys(identity, profile);
+        keys.retain(|key| !is_of_request(key));
+        keys
     }
 
     /// Returns true if no `Deny` covers some action of the service on some row.
@@ -50,7 +64,7 @@ impl Question<'_> {
         let statements =
             own.sources().flat_map(|it| &it.alternatives).flat_map(|it| it.statements());
         let of_caller = statements.flat_map(|it| it.read_keys());
-        let of_caller = of_caller.filter(|key| is_claim(key) || !is_of_resource(key));
+        let of_caller = of_caller.filter(|key| !is_of_request(key));
         let requests = Requests {
             actions: Texts::Matching(vec![format!("{service}:*")]),
             fixed: self.context(identity, asked, Needed::ALL),
@@ -62,4 +76,10 @@ impl Question<'_> {
         let analyzer = Analyzer::new().with_steps_max(STEPS_MAX);
         matches!(analyzer.allows_any(&all, &requests), Answer::Yes(_))
     }
+}
+
+/// Returns true for a key that differs between the requests of one caller on one connection.
+fn is_of_request(key: &str) -> bool {
+    let is_own = is_of_resource(key) && !is_claim(key) && !is_of_credential(key);
+    is_own || key.starts_with("aws:requesttag/") || key == "aws:tagkeys"
 }

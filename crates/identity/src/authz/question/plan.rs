@@ -3,24 +3,22 @@
 //! **Invariants.** A plan gets the layers and the context that the check of each row would get,
 //! apart from the keys that have a column. So a column cannot set a key that a check would ignore.
 
-use std::collections::BTreeSet;
-
 use model::fold;
 use policy::{
     Context, Layers,
-    plan::{Filter, PlanError, Rows, plan, undeclared_keys},
+    plan::{Filter, PlanError, Rows, plan},
 };
 
-use super::{CREDENTIAL_KEYS, Question};
+use super::{Question, is_of_credential, is_of_principal};
 use crate::{
     Identity, Profile,
     authz::{
-        check::{Asked, is_derived},
+        check::Asked,
         effective::{everything, layers},
         node_keys::{RESOURCE_KEYS, is_node_key},
         profile::Needed,
     },
-    sts::{federation::possible_keys, origin, provider_claims, web_identity::built_in},
+    sts::{federation::possible_keys, provider_claims},
 };
 
 impl Question<'_> {
@@ -46,6 +44,9 @@ impl Question<'_> {
         }
         rows.add_absent(claims.into_iter().chain(provided));
         rows.add_absent(self.empty_keys().map(str::to_owned));
+        if rows.may_be_assumed(self.action) {
+            return Err(PlanError::TrustPolicy);
+        }
         if !profile.can_act {
             return Ok(Filter::None);
         }
@@ -70,28 +71,14 @@ impl Question<'_> {
         plan(&layers, self.action, &rows, context)
     }
 
-    /// Returns the resource keys, in lower case, that a strict question omits although the
-    /// principal's policies use them for its action on some row.
-    pub fn undeclared_keys(
+    /// Returns the keys that are equal for all rows.
+    pub(super) fn shared_context(
         &self,
         identity: &Identity,
-        profile: &Profile,
+        asked: &Asked,
         rows: &Rows,
-    ) -> BTreeSet<String> {
-        let asked = profile.asked();
-        let context = &self.shared_context(identity, &asked, rows);
-        let find = |layers: &Layers| undeclared_keys(layers, self.action, rows, context);
-        match profile.policies(self.now) {
-            Some((_, sources)) => find(&sources.layers),
-            None => {
-                layers(identity, &asked.caller, self.now).as_ref().map(find).unwrap_or_default()
-            }
-        }
-    }
-
-    /// Returns the keys that are equal for all rows.
-    fn shared_context(&self, identity: &Identity, asked: &Asked, rows: &Rows) -> Context {
-        // A strict context must leave the keys that have a column to the rows.
+    ) -> Context {
+        // The context must leave the keys that have a column to the rows.
         let mapped = rows.keys().filter(|key| !key.ends_with('*')).map(str::to_owned);
         let absent_keys = &Vec::from_iter(mapped.chain(self.absent_keys.iter().cloned()));
         Question { absent_keys, ..*self }.context(identity, asked, Needed::ALL)
@@ -100,11 +87,9 @@ impl Question<'_> {
     /// Refuses a column for a key whose value a check would take from elsewhere.
     fn check_columns(&self, rows: &Rows, provided: &[String]) -> Result<(), PlanError> {
         for key in rows.keys() {
-            let mut claims = built_in::KEY_PREFIXES.iter().chain(&origin::KEY_PREFIXES);
-            if is_derived(key)
+            if is_of_principal(key)
                 || is_node_key(key)
-                || CREDENTIAL_KEYS.contains(&key)
-                || claims.any(|prefix| key.starts_with(prefix))
+                || is_of_credential(key)
                 || provided.iter().any(|own| own == key)
             {
                 return Err(PlanError::ReservedKey(key.to_owned()));

@@ -171,6 +171,7 @@ impl Run {
             secure_transport: rng.below(2) == 0,
             region: rng.of(&["us-east-1", "eu-west-1"]).to_owned(),
             user_agent: rng.of(&["", "cli"]).to_owned(),
+            ..RequestContext::default()
         };
         let caller = &self.callers[rng.below(self.callers.len() as u64) as usize];
         let (store, before) = (&self.store, SERVED.get());

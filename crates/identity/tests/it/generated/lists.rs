@@ -85,7 +85,13 @@ fn compare(store: &mut Store, tally: &mut Tally) -> Result<(), String> {
 pub(super) fn paths(store: &Store, action: &str, resource: &str) -> Vec<(String, Vec<Step>)> {
     let (identity, account) = (&store.identity, name(ACCOUNT));
     let (action, resource) = (action.to_owned(), resource.to_owned());
-    let question = WhoCan { action, resource, context: Vec::new(), page: Page::default() };
+    let question = WhoCan {
+        action,
+        resource,
+        context: Vec::new(),
+        absent_keys: Vec::new(),
+        page: Page::default(),
+    };
     let mut holders = who_can(identity, store.now, account, &question).items;
     let asked = (Ownership::Ignored, &mut holders);
     let mut reach = Reach::start(identity, (account, store.now), &question, asked).unwrap();

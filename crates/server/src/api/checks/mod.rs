@@ -16,7 +16,7 @@ use http_body_util::Full;
 use hyper::body::Incoming;
 use tracing::Instrument as _;
 
-use self::{reply::Answers, request::Call};
+use self::request::Call;
 use super::{
     edge::{
         callers::Callers,
@@ -29,7 +29,7 @@ use super::{
 };
 use crate::{
     audit::record::Action,
-    authz::checks::{Check, Checks, Refusal, Requester, Served, Subject},
+    authz::checks::{Checks, Served},
     service::{call::WRIT, waits},
 };
 
@@ -72,18 +72,6 @@ impl ChecksHttp {
         answer.map_or_else(|error| json_error(&error), |body| json_response(200, body))
     }
 
-    async fn decide(
-        &self,
-        requester: &Requester,
-        shared: Option<&Subject>,
-        checks: &[Check],
-    ) -> Result<Answers, Refusal> {
-        let served = self.checks.decide_for(requester, shared, checks).await?;
-        let undeclared =
-            self.checks.undeclared_keys(requester, shared, (checks, &served.value)).await;
-        Ok(Answers { served, undeclared })
-    }
-
     async fn answer(
         &self,
         client: &Client,
@@ -100,18 +88,16 @@ impl ChecksHttp {
         let mut call = parse(body)?;
         call.add_token(&tokens(parts).unwrap_or_default());
         Ok(match call {
-            Call::One(check) => reply::one(&check, self.decide(&requester, None, &check).await?),
-            Call::Batch(checks, shared) => {
-                reply::batch(&checks, self.decide(&requester, shared.as_ref(), &checks).await?)
-            }
+            Call::One(check) => reply::one(&check, self.checks.decide(&requester, &check).await?),
+            Call::Batch(checks, shared) => reply::batch(
+                &checks,
+                self.checks.decide_for(&requester, shared.as_ref(), &checks).await?,
+            ),
             Call::Authenticate(check) => {
                 let Served { value, consistency_token, staleness_ms } =
                     Box::pin(self.checks.authenticate(&requester, &check)).await?;
                 let served = Served { value: vec![value], consistency_token, staleness_ms };
-                reply::one(
-                    slice::from_ref(&check),
-                    Answers { served, undeclared: Default::default() },
-                )
+                reply::one(slice::from_ref(&check), served)
             }
             Call::Plan(request) => {
                 let (check, options) = *request;

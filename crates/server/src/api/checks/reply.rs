@@ -1,9 +1,6 @@
 //! Writes the replies of the JSON API. The field names follow the gRPC messages.
 
-use std::{
-    collections::BTreeMap,
-    fmt::{Display, Write as _},
-};
+use std::fmt::{Display, Write as _};
 
 use aws_api::protocol::json::push_string;
 use serde::Serialize;
@@ -29,26 +26,17 @@ struct Statement {
 /// The text of a reply to checks. Serde would escape every field name of every result again.
 struct Text(String);
 
-pub(super) struct Answers {
-    pub(super) served: Served<Vec<Answer>>,
-    /// The undeclared keys of some checks, by position.
-    pub(super) undeclared: BTreeMap<usize, Vec<String>>,
-}
-
-pub(super) fn one(check: &[Check], Answers { served, undeclared }: Answers) -> Vec<u8> {
+pub(super) fn one(check: &[Check], served: Served<Vec<Answer>>) -> Vec<u8> {
     let mut text = Text(String::with_capacity(RESULT_BYTES));
     check.iter().zip(served.value).for_each(|(check, answer)| text.open_result(check, answer));
-    text.undeclared_keys(undeclared.get(&0));
     text.close(&served.consistency_token, served.staleness_ms)
 }
 
-pub(super) fn batch(checks: &[Check], Answers { served, undeclared }: Answers) -> Vec<u8> {
+pub(super) fn batch(checks: &[Check], served: Served<Vec<Answer>>) -> Vec<u8> {
     let mut text = Text(String::with_capacity(checks.len() * RESULT_BYTES));
-    let results = checks.iter().zip(served.value).enumerate();
-    text.raw(r#"{"results":"#).list(results, |text, (at, (check, answer))| {
-        text.open_result(check, answer);
-        text.undeclared_keys(undeclared.get(&at));
-    });
+    let results = checks.iter().zip(served.value);
+    text.raw(r#"{"results":"#)
+        .list(results, |text, (check, answer)| text.open_result(check, answer));
     text.close(&served.consistency_token, served.staleness_ms)
 }
 
@@ -99,11 +87,8 @@ impl Text {
         if let Some(message) = reply.explanation {
             self.raw(r#","explanation":"#).value(&explanation(message));
         }
-    }
-
-    fn undeclared_keys(&mut self, keys: Option<&Vec<String>>) {
-        if let Some(keys) = keys {
-            self.raw(r#","undeclared_keys":"#).value(&json!(keys));
+        if !reply.undeclared_keys.is_empty() {
+            self.raw(r#","undeclared_keys":"#).value(&json!(reply.undeclared_keys));
         }
     }
 

@@ -74,19 +74,21 @@ pub(super) fn batch(body: &[u8]) -> Result<Call, ApiError> {
     let Batch { checks, consistency_token, principal, request, bearer_token } = parse(body)?;
     let (action, resource) = ("*".to_owned(), "*".to_owned());
     let shared = Item { principal, request, bearer_token, action, resource, ..Item::default() };
-    let shared = shared.has_subject().then(|| {
-        shared.into_check().and_then(|check| limits::check_one(&check).map(|()| check.subject))
-    });
+    let shared = shared
+        .has_subject()
+        .then(|| shared.into_check().and_then(|check| limits::check_one(&check).map(|()| check)));
     let shared = shared.transpose().map_err(Refusal::from)?;
     let checks = check_messages::all(checks.0, |item| match &shared {
         // An empty subject is a mistake, and must not become the batch's.
-        Some(given) if !item.has_subject() => {
+        Some(Check { subject: given, context, .. }) if !item.has_subject() => {
             let subject = if given.name().is_some() { given.clone() } else { Subject::shared() };
-            Ok(Check { subject, ..Item { principal: Some("*".to_owned()), ..item }.into_check()? })
+            let mut check = Item { principal: Some("*".to_owned()), ..item }.into_check()?;
+            check.context.splice(..0, context.iter().cloned());
+            Ok(Check { subject, ..check })
         }
         Some(_) | None => item.into_check(),
     })?;
-    let mut call = Call::Batch(checks, shared);
+    let mut call = Call::Batch(checks, shared.map(|check| check.subject));
     call.add_token(&consistency_token.unwrap_or_default());
     Ok(call)
 }
@@ -250,7 +252,7 @@ impl Item<'_> {
             resource_account: self.resource_account.unwrap_or_default(),
             consistency_token: self.consistency_token.unwrap_or_default(),
             wait_ms: self.wait_ms.unwrap_or_default().0,
-            strict: self.strict.unwrap_or_default(),
+            strict: self.strict,
             absent: self.absent.unwrap_or_default().0,
             unknown: self.unknown.unwrap_or_default().0,
             explain: self.explain.unwrap_or_default(),

@@ -101,8 +101,8 @@ impl<'a> Calls<'a> {
                 self.wrote(token);
                 outcome
             }
-            Call::Explain { principal, action, resource, context } => {
-                self.explain([principal, action, resource], context).await?
+            Call::Explain { principal, action, resource, context, absent } => {
+                self.explain([principal, action, resource], context, absent).await?
             }
             Call::CompareAccess { policy, document } => {
                 preview::effects(call, Change::Document { policy, document }).await?
@@ -171,9 +171,12 @@ impl<'a> Calls<'a> {
         &self,
         [principal, action, resource]: [&str; 3],
         context: Parameters<'_>,
+        absent: &[&str],
     ) -> Result<Value, Error> {
+        let absent_keys = absent.iter().map(|&key| key.to_owned()).collect();
         let check = Check::new(Subject::Named(principal.into()), action.into(), resource.into());
-        let check = Check { context: grouped(context), detail: Detail::Explanation, ..check };
+        let check =
+            Check { context: grouped(context), absent_keys, detail: Detail::Explanation, ..check };
         let requester =
             Requester::Caller(Box::new(self.caller.clone()), self.visit.context.clone());
         let decided = self.visit.services.checks.decide(&requester, std::slice::from_ref(&check));

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use aws_api::sigv4::ClientRequest;
 use model::{Secret, fold};
+use policy::Shown;
 use wire::v1;
 
 use super::explanation;
@@ -58,6 +59,7 @@ pub(crate) fn check(message: v1::CheckRequest) -> Result<Check, BadField> {
     {
         return Err(bad("principal", "looks like a credential: send it as `bearer_token`"));
     }
+    let mut shown_keys = request.as_ref().map(keys_of).unwrap_or_default();
     let subject = match (present(principal), request, present(bearer_token)) {
         (principal, None, None) => Subject::Named(principal.unwrap_or_default()),
         (None, Some(request), None) => credential(signed(request)),
@@ -66,18 +68,20 @@ pub(crate) fn check(message: v1::CheckRequest) -> Result<Check, BadField> {
         (_, _, Some(_)) => return Err(bad("bearer_token", "excludes `principal` and `request`")),
     };
     if unknown.iter().any(|key| key.contains('*')) {
-        return Err(bad("unknown", "takes no `*`: use `strict`"));
+        return Err(bad("unknown", "takes no `*`: an omitted key is unknown"));
     }
     unknown.extend(disputed(&context));
     let account = present(resource_account).map(|text| text.parse()).transpose();
+    shown_keys.extend(context.into_iter().map(|entry| (entry.key, entry.values)));
     Ok(Check {
         subject,
         action,
         resource,
-        context: context.into_iter().map(|entry| (entry.key, entry.values)).collect(),
+        // A later entry replaces an earlier one.
+        context: shown_keys,
         unknown_keys: &[],
         unreadable_keys: unknown,
-        is_strict: strict,
+        shown: if strict == Some(false) { Shown::ALL } else { Shown::NOTHING },
         absent_keys: absent,
         resource_policy: present(resource_policy),
         resource_account: account.map_err(|_| bad("resource_account", "must be 12 digits"))?,
@@ -123,6 +127,22 @@ fn disputed<'a>(context: &'a [v1::ContextEntry]) -> impl Iterator<Item = String>
     context.iter().filter(is_disputed).map(|entry| entry.key.clone())
 }
 
+/// Returns the condition keys that a client's request shows. The client chooses the region of its
+/// signature, so only the service can give `aws:RequestedRegion`.
+fn keys_of(request: &v1::SignedHttpRequest) -> gateways::Context {
+    let scheme = request.url.split_once("://").filter(|_| !request.url.starts_with('/'));
+    let is_secure = scheme.map(|(scheme, _)| scheme.eq_ignore_ascii_case("https"));
+    let transport = is_secure.map(|it| ("aws:SecureTransport".to_owned(), vec![it.to_string()]));
+    let of_header = |(name, key): (&str, &str)| {
+        let mut found = request.headers.iter().filter(|it| it.name.eq_ignore_ascii_case(name));
+        let value = found.next().map(|header| header.value.trim().to_owned());
+        let is_readable = found.next().is_none()
+            && value.as_ref().is_none_or(|text| text.len() <= limits::CONTEXT_VALUE_BYTES_MAX);
+        is_readable.then(|| (key.to_owned(), Vec::from_iter(value)))
+    };
+    gateways::proxy::HEADER_KEYS.into_iter().filter_map(of_header).chain(transport).collect()
+}
+
 /// Returns the holder of a request's bearer token, or else its signer.
 fn credential(request: ClientRequest) -> Subject {
     let headers = request.headers.iter();
@@ -150,6 +170,7 @@ fn present(text: String) -> Option<String> {
 pub(crate) fn reply(check: &Check, answer: Answer) -> v1::CheckReply {
     let mut reply = v1::CheckReply {
         verdict: verdict(answer.verdict()).into(),
+        undeclared_keys: check.undeclared(answer.lacked_keys),
         principal: answer.principal.unwrap_or_default(),
         token: answer.token.map(|token| *token),
         ..Default::default()

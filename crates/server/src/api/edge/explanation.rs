@@ -18,10 +18,10 @@ pub(super) fn message(
 ) -> v1::Explanation {
     let Explanation { decision, positions, chain, near_misses, .. } = explanation;
     let Check { action, resource, .. } = check;
-    let denial = if decision.is_allowed() {
-        String::new()
-    } else {
-        denial_message(decision, principal, action, resource)
+    let denial = match explanation.preclusion {
+        Some(cause) => cause.to_owned(),
+        None if decision.is_allowed() => String::new(),
+        None => denial_message(decision, principal, action, resource),
     };
     v1::Explanation {
         chain: chain.iter().map(step).collect(),

@@ -77,25 +77,27 @@ pub(crate) fn encode(head: &Parts, context: &RequestContext, body: &[u8]) -> v1:
         headers: encode_headers(&head.headers),
         body: body.to_vec(),
         source_ip: context.source_ip.map(|ip| ip.to_string()).unwrap_or_default(),
+        proxy_ip: context.proxy_ip.map(|ip| ip.to_string()).unwrap_or_default(),
         secure: context.secure_transport,
     }
 }
 
 /// Removes a limited replica's claims about its client, which must not satisfy a policy condition.
 pub(crate) fn drop_client_claims(request: &mut v1::ConsoleRequest) {
-    (request.source_ip, request.secure) = (String::new(), false);
+    (request.source_ip, request.proxy_ip, request.secure) = Default::default();
 }
 
 /// Runs at the writer. The context has no region.
 pub(crate) fn decode(
     request: v1::ConsoleRequest,
 ) -> Result<(Parts, RequestContext, Vec<u8>), Error> {
-    let v1::ConsoleRequest { method, target, headers, body, source_ip, secure } = request;
+    let v1::ConsoleRequest { method, target, headers, body, source_ip, proxy_ip, secure } = request;
     let head = http::Request::builder().method(method.as_str()).uri(target);
     let head = headers.into_iter().fold(head, |it, one| it.header(one.name, one.value)).body(());
     let (head, ()) =
         head.map_err(|_| Error::invalid("the HTTP request is malformed"))?.into_parts();
     let context = context(source_ip.parse().ok(), secure, &head.headers);
+    let context = RequestContext { proxy_ip: proxy_ip.parse().ok(), ..context };
     Ok((head, context, body))
 }
 

@@ -18,8 +18,10 @@ pub(crate) static TOKEN_HEADER: HeaderName = HeaderName::from_static(TOKEN);
 const USER_AGENT_BYTES_MAX: usize = 1024;
 
 pub(crate) fn request_context(client: &Client, parts: &Parts, region: &str) -> RequestContext {
-    let context = context(Some(client.address.ip()), client.secure, &parts.headers);
-    RequestContext { region: region.to_owned(), ..context }
+    let address = Some(client.address.ip());
+    let (source_ip, proxy_ip) = if client.is_proxy { (None, address) } else { (address, None) };
+    let context = context(source_ip, client.secure, &parts.headers);
+    RequestContext { proxy_ip, region: region.to_owned(), ..context }
 }
 
 /// Returns the properties that policy conditions test, without the region.
@@ -30,7 +32,7 @@ pub(crate) fn context(
 ) -> RequestContext {
     let agent = headers.get(header::USER_AGENT).and_then(|it| it.to_str().ok()).unwrap_or_default();
     let user_agent = agent.get(..USER_AGENT_BYTES_MAX).unwrap_or(agent).to_owned();
-    RequestContext { source_ip, secure_transport, region: String::new(), user_agent }
+    RequestContext { source_ip, secure_transport, user_agent, ..Default::default() }
 }
 
 pub(crate) fn check_post(parts: &Parts) -> Result<(), ApiError> {

@@ -96,7 +96,7 @@ impl GatewaysHttp {
         }
         let Served { value, consistency_token, staleness_ms } =
             self.checks.decide(requester, &checks).await?;
-        let mut decided = value.iter().map(outcome);
+        let mut decided = value.into_iter().map(outcome);
         let outcomes: Vec<_> =
             invalid.into_iter().filter_map(|item| item.or_else(|| decided.next())).collect();
         Ok(form.reply(&outcomes, &Freshness { consistency_token, staleness_ms }))
@@ -108,9 +108,11 @@ impl GatewaysHttp {
         account: AccountId,
         search: SubjectSearch,
     ) -> Result<Value, Refusal> {
-        let gateways::Permission { action, resource, context } = search.permission.clone();
+        let mut permission = search.permission.clone();
+        let absent_keys = permission.take_absent_keys();
+        let gateways::Permission { action, resource, context } = permission;
         let page = Page { marker: search.page.after.clone(), max_items: PRINCIPALS_PER_PAGE_MAX };
-        let question = WhoCan { action, resource, context, page };
+        let question = WhoCan { action, resource, context, absent_keys, page };
         let ownership = self.checks.ownership();
         let read = |node: &Node| {
             identity::who_can_with(node.identity(), clock::wall(), account, &question, ownership)
@@ -176,9 +178,13 @@ fn resolve(identity: &Identity, account: AccountId, alias: Option<&Alias>, princ
     }
 }
 
-fn outcome(answer: &Answer) -> Outcome {
+fn outcome(answer: Answer) -> Outcome {
     let is_unknown = matches!(answer.decided, Decided::Unidentified(_));
-    if is_unknown { Outcome::UnknownSubject } else { Outcome::Decided(verdict(answer)) }
+    if is_unknown {
+        Outcome::UnknownSubject
+    } else {
+        Outcome::Decided(verdict(&answer), answer.lacked_keys)
+    }
 }
 
 /// The standard requires JSON. curl and Python's urllib label any body as a form by default.

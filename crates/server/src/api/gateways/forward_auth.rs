@@ -2,7 +2,7 @@
 
 use aws_api::ApiError;
 use gateways::proxy::{
-    Reply,
+    Reply, S3,
     forward_auth::{self, KEY_HEADER},
 };
 use http::{HeaderValue, Response, request::Parts};
@@ -24,6 +24,8 @@ const NGINX_LOCATION: &str = "@writ_allowed";
 enum Form {
     /// `X-Forwarded-*` describes the request.
     Plain,
+    /// Like `Plain`, for a proxy that always sends the body.
+    WithBody,
     /// `X-Original-URL` and `X-Original-Method` describe it.
     IngressNginx,
     /// Like `Plain`, for nginx's `proxy_pass`. Unlike `auth_request`, that can send the body, and
@@ -49,14 +51,17 @@ impl GatewaysHttp {
         });
         let (form, service) = target(parts);
         let request = match form {
-            Form::Plain | Form::NginxRedirect => forward_auth::parse(headers.collect()),
+            Form::Plain | Form::WithBody | Form::NginxRedirect => {
+                forward_auth::parse(headers.collect())
+            }
             Form::IngressNginx => forward_auth::parse_ingress_nginx(headers.collect()),
         };
         let mut request = request.map_err(invalid)?;
-        if request.needs_body(service) {
-            // The subrequest of `auth_request` has no body, even if the client sent one.
+        if service != S3 || request.needs_body(service) {
             let body = self.callers.body(client, body).await?;
-            if !body.bytes.is_empty() {
+            // In the other forms, a subrequest can be empty although the client sent a body.
+            let is_whole = service != S3 && matches!(form, Form::WithBody | Form::NginxRedirect);
+            if is_whole || !body.bytes.is_empty() {
                 request.set_body(&body.bytes);
             }
         }
@@ -66,7 +71,7 @@ impl GatewaysHttp {
                 reply.headers.push(("x-accel-redirect", NGINX_LOCATION.to_owned()));
             }
             Form::NginxRedirect => {}
-            Form::Plain | Form::IngressNginx => reply = reply.for_subrequest(),
+            Form::Plain | Form::WithBody | Form::IngressNginx => reply = reply.for_subrequest(),
         }
         Ok(respond(reply))
     }
@@ -86,6 +91,7 @@ pub(super) fn refuse_gateway(parts: &Parts, error: &ApiError) -> HttpResponse {
 fn target(parts: &Parts) -> (Form, &str) {
     let rest = parts.uri.path().strip_prefix(PREFIX).unwrap_or_default();
     match rest.split_once('/') {
+        Some(("with-body", service)) => (Form::WithBody, service),
         Some(("ingress-nginx", service)) => (Form::IngressNginx, service),
         Some(("nginx-redirect", service)) => (Form::NginxRedirect, service),
         Some(_) | None => (Form::Plain, rest),

@@ -6,17 +6,18 @@
 use aws_api::{ApiError, sigv4::ClientRequest};
 use gateways::{
     Verdict,
-    kubernetes::{AccessReview, ClusterId, TokenReview, User},
+    kubernetes::{AccessReview, ClusterId, TokenReview, User, shows_absence},
 };
 use http::request::Parts;
 use hyper::body::Incoming;
-use identity::{Caller, Identity, Principal};
+use identity::{Caller, Identity, Principal, authz::question::is_of_credential};
+use policy::Shown;
 use serde_json::Value;
 
 use super::{GatewaysHttp, Protocol, invalid, named_check, not_found, verdict};
 use crate::{
     api::listener::Client,
-    authz::checks::{CHECK, Refusal, Requester},
+    authz::checks::{CHECK, Check, Refusal, Requester},
     runtime::clock,
 };
 
@@ -41,9 +42,16 @@ impl GatewaysHttp {
             Some((cluster, "subject-access-review")) => {
                 let cluster = ClusterId::parse(cluster).map_err(invalid)?;
                 let review = AccessReview::parse(&body.bytes, cluster).map_err(invalid)?;
-                let check = review.question.clone().map(named_check);
+                let shown = match review.has_credential {
+                    true => Shown(|key| is_of_credential(key) || shows_absence(key)),
+                    false => Shown(shows_absence),
+                };
+                let check = review.question.clone().map(|it| Check { shown, ..named_check(it) });
                 let answers = self.checks.decide(&requester, check.as_slice()).await?.value;
-                Ok(review.render(answers.first().map_or(Verdict::ImplicitDeny, verdict)))
+                Ok(match answers.first() {
+                    Some(answer) => review.render(verdict(answer), &answer.lacked_keys),
+                    None => review.render(Verdict::ImplicitDeny, &[]),
+                })
             }
             _ => Err(not_found(
                 "The path must end in CLUSTER/token-review or CLUSTER/subject-access-review",

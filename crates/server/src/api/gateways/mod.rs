@@ -136,8 +136,10 @@ impl GatewaysHttp {
     }
 }
 
-fn check(subject: Subject, Permission { action, resource, context }: Permission) -> Check {
-    Check { context, ..Check::new(subject, action, resource) }
+fn check(subject: Subject, mut permission: Permission) -> Check {
+    let absent_keys = permission.take_absent_keys();
+    let Permission { action, resource, context } = permission;
+    Check { context, absent_keys, ..Check::new(subject, action, resource) }
 }
 
 fn named_check(Question { principal, permission }: Question) -> Check {

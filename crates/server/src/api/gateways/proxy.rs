@@ -10,7 +10,7 @@ use std::sync::Arc;
 use aws_api::{ApiError, Fault, sigv4::ClientRequest};
 use gateways::proxy::{
     ProxiedRequest, Refusal as ClientRefusal, Reply, Routed, S3, S3Refusal, ServiceSettings,
-    UNKNOWN_KEYS, UserBy,
+    UNKNOWN_KEYS, UserBy, route_shows_absence, store_shows_absence,
 };
 use identity::{
     directory::UserKey,
@@ -18,6 +18,7 @@ use identity::{
 };
 use model::{AccountId, RoleName, Secret};
 use node::Node;
+use policy::Shown;
 use rpc::CHECKS_MAX;
 use thiserror::Error;
 
@@ -64,6 +65,8 @@ struct Asked<'a> {
     service: &'a str,
     rules: &'a Rules,
     request: ProxiedRequest,
+    /// True if the request's source is an unlisted proxy.
+    hides_client: bool,
 }
 
 /// A client that has every permission of its request.
@@ -85,7 +88,7 @@ impl ProxyHandler for ProxyChecks {
         request: ProxiedRequest,
     ) -> Result<Reply, Refusal> {
         let rules = &self.rules.current();
-        let asked = Asked { gateway, service, rules, request };
+        let asked = Asked { gateway, service, rules, request, hides_client: false };
         let reply = match self.reply(asked).await {
             Ok(reply) => return Ok(reply),
             Err(Failure::Gateway(refusal)) => return Err(refusal),
@@ -101,12 +104,10 @@ impl ProxyHandler for ProxyChecks {
 
 impl ProxyChecks {
     async fn reply(&self, mut asked: Asked<'_>) -> Result<Reply, Failure> {
-        let request = &mut asked.request;
-        let hops = request.headers.iter().filter(|(name, _)| name == FORWARDED_FOR);
-        let client = self.trusted.client(request.source, hops.map(|(_, hop)| hop.as_bytes()));
-        request.source = client.ok_or_else(|| {
+        let sender = self.trusted.sender_at_gateway(&asked.request).ok_or_else(|| {
             ClientRefusal::Header(FORWARDED_FOR.to_owned(), "has an entry that is no IP address")
         })?;
+        (asked.request.source, asked.hides_client) = (sender.address, sender.is_proxy);
         if asked.service == S3 {
             return self.s3_reply(asked).await;
         }
@@ -117,8 +118,8 @@ impl ProxyChecks {
     /// `unknown_prefixes` are those of the condition keys that the rules cannot determine.
     async fn authorize(
         &self,
-        Asked { gateway, service, rules, request }: Asked<'_>,
-        Routed { permissions, unknown_keys, continues_upload, rule }: Routed,
+        Asked { gateway, service, rules, request, hides_client }: Asked<'_>,
+        Routed { permissions, mut unknown_keys, continues_upload, rule }: Routed,
         unknown_prefixes: &'static [&'static str],
     ) -> Result<Allowed, Failure> {
         let Some(first) = permissions.first() else {
@@ -129,7 +130,9 @@ impl ProxyChecks {
                 checks: Vec::new(),
             });
         };
-        let absent = rule.and_then(|at| rules.router.routes.get(at)?.absent_keys());
+        let route = rule.and_then(|at| rules.router.routes.get(at));
+        let shown = Shown(if service == S3 { store_shows_absence } else { route_shows_absence });
+        unknown_keys.extend(hides_client.then(|| "aws:SourceIp".to_owned()));
         let owner = |resource: &str| rules.s3.owner(resource);
         let host = owner(&first.resource).or(gateway.account());
         let role = |action: &str| self.rules.tokens.visitor_role(host?, action);
@@ -157,7 +160,8 @@ impl ProxyChecks {
             permissions.into_iter().map(|one| check(client.clone(), one)).collect();
         for check in &mut checks {
             (check.unknown_keys, check.unreadable_keys) = (unknown_prefixes, unknown_keys.clone());
-            (check.is_strict, check.absent_keys) = (absent.is_some(), absent.unwrap_or(&[]).into());
+            check.shown = shown;
+            check.absent_keys = route.map(|it| it.rule().absent.clone()).unwrap_or_default();
             check.context.extend(keys.iter().cloned());
             // `ListBuckets` names no bucket, and concerns the caller's own account.
             let fallback = if service == S3 { default_owner } else { gateway.account() };
@@ -211,7 +215,10 @@ impl ProxyChecks {
                 }
                 if !is_allowed {
                     let (action, resource) = (check.action.clone(), check.resource.clone());
-                    return Err(ClientRefusal::Denied { principal, action, resource }.into());
+                    let lacked_keys = answer.lacked_keys;
+                    return Err(
+                        ClientRefusal::Denied { principal, action, resource, lacked_keys }.into()
+                    );
                 }
             }
         }
@@ -228,8 +235,13 @@ impl ProxyChecks {
         if let Some(token) = request.bearer_key()? {
             return Ok((Subject::Bearer(Secret::new(token.trim().to_owned())), Vec::new()));
         }
+        // An S3 store compares the body with its signed hash by itself.
+        let may_hide_body = service != S3 && request.may_hide_body();
         let ProxiedRequest { method, uri, headers, body_sha256, .. } = request;
         let request = ClientRequest { method, url: uri, headers, body_sha256 };
+        if may_hide_body && request.signs_body() {
+            return Err(ClientRefusal::UnseenBody.into());
+        }
         let refuse = |error: ApiError| match service {
             S3 => unauthenticated(s3::error(&request, error)),
             _ => unauthenticated(error),

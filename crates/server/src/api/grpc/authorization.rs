@@ -38,13 +38,7 @@ impl Authorizations {
         messages: Vec<v1::CheckRequest>,
     ) -> Result<Vec<v1::CheckReply>, Status> {
         let checks = check_messages::all(messages, check_messages::check)?;
-        let served = self.checks.decide(requester, &checks).await?;
-        let undeclared =
-            self.checks.undeclared_keys(requester, None, (&checks, &served.value)).await;
-        let mut replies = messages_of(&checks, served);
-        for (at, keys) in undeclared {
-            replies[at].undeclared_keys = keys;
-        }
+        let replies = replies(&self.checks, requester, &checks).await?;
         // Programs written for release 0.1.0 expect this status. That release has no API keys.
         let has_api_key = match requester {
             Requester::Caller(caller, _) => matches!(caller.credential, Credential::ApiKey { .. }),

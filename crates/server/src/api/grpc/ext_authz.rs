@@ -31,8 +31,12 @@ pub(super) struct ExtAuthz {
 impl ExtAuthz {
     async fn check(
         self,
-        request: Request<CheckRequest>,
+        mut request: Request<CheckRequest>,
     ) -> Result<Response<CheckResponse>, Status> {
+        // Envoy names one of its own addresses in `x-forwarded-for`, and is itself the caller.
+        if let Some(client) = request.extensions_mut().get_mut::<rpc::peer::Client>() {
+            client.is_proxy = false;
+        }
         counted(&self.guard, "ExtAuthz", async {
             let gateway = requester(&self.guard, &request)?;
             let parsed = request.into_inner().parse();

@@ -59,7 +59,9 @@ impl Sts for Service {
             })?;
             let v1::ForwardStsRequest { request, seen } = call.into_inner();
             let mut request = request.unwrap_or_default();
-            let forwarder = Forwarder { node, client: request.source_ip.parse().ok() };
+            let client =
+                [&request.source_ip, &request.proxy_ip].iter().find_map(|it| it.parse().ok());
+            let forwarder = Forwarder { node, client };
             if is_limited {
                 drop_client_claims(&mut request);
             }

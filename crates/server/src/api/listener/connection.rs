@@ -162,7 +162,8 @@ async fn respond(
         return response.body(body.into()).expect("the header is well formed");
     };
     client.connection = (client.address, client.secure);
-    client.address.set_ip(source);
+    client.address.set_ip(source.address);
+    client.is_proxy = source.is_proxy;
     client.secure = proxies.secure(peer, request.headers()).unwrap_or(client.secure);
     shared.handler.handle(client, request).await
 }

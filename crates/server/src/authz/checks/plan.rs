@@ -8,9 +8,9 @@ use std::slice;
 use aws_api::ApiError;
 use policy::plan::{Filter, PlanError, Rows};
 
-use super::{Check, Checks, Ready, Refusal, Requester, Served, undeclared};
+use super::{Check, Checks, Ready, Refusal, Requester, Served};
 use crate::authz::{
-    checker::{Asked, Call, Identified},
+    checker::{Asked, Call, Identified, LACKED_KEYS_MAX},
     limits,
 };
 
@@ -63,9 +63,11 @@ impl Checks {
     fn plan_ready(&self, call: Call<'_>, ready: Ready<'_>, rows: Rows) -> Plan {
         let Ready { check, subject, resource_policy } = ready;
         let plan = |asked: Asked<'_>| {
-            let undeclared_keys = undeclared::of(call, &asked, &rows);
-            let Asked { question, profile, is_own } = asked;
-            let outcome = match question.plan(call.node.identity(), profile, rows) {
+            let (Asked { question, profile, is_own }, identity) = (asked, call.node.identity());
+            let lacked = is_own.then(|| question.keys_lacked_by(identity, profile, &rows));
+            let undeclared_keys =
+                check.undeclared(lacked.into_iter().flatten().take(LACKED_KEYS_MAX).collect());
+            let outcome = match question.plan(identity, profile, rows) {
                 Ok(filter) if is_own || matches!(filter, Filter::All | Filter::None) => {
                     Planned::Filter(filter)
                 }

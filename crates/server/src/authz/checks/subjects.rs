@@ -11,6 +11,7 @@ use identity::{
     sts::web_identity::bearer::{ANONYMOUS, visitor},
 };
 use model::{AccountId, RoleName};
+use policy::{Context, ContextValue, Shown};
 use wire::v1;
 
 use super::{Check, Checks, Detail, Refusal, Requester, Subject};
@@ -204,15 +205,28 @@ fn own_fault<T>(result: Result<T, ApiError>) -> Result<Result<T, ApiError>, Refu
 
 /// Returns the client's connection, as the check's condition keys describe it.
 fn connection(check: &Check) -> RequestContext {
-    let value = |wanted: &str| {
-        let entry = check.context.iter().rfind(|(key, _)| key.eq_ignore_ascii_case(wanted));
-        let is_unknown = check.unreadable_keys.iter().any(|key| key.eq_ignore_ascii_case(wanted));
-        entry.filter(|_| !is_unknown).map(|(_, values)| values.join(",")).unwrap_or_default()
+    let absent = check.absent_keys.iter().map(String::as_str);
+    let mut context = Context::strict([check.shown, Shown::NOTHING], absent);
+    for (key, values) in &check.context {
+        context.assume_absent(key.trim_end_matches('*'));
+        context.insert_many(key, values);
+    }
+    check.unreadable_keys.iter().for_each(|key| context.insert_unknown(key));
+    let mut unknown_keys = Vec::new();
+    let mut value = |key: &'static str| match context.get(key) {
+        None => String::new(),
+        Some(ContextValue::Known(values)) => values.join(","),
+        Some(ContextValue::Unknown) => {
+            unknown_keys.push(key);
+            String::new()
+        }
     };
     RequestContext {
         source_ip: value("aws:SourceIp").parse().ok(),
+        proxy_ip: None,
         secure_transport: value("aws:SecureTransport").eq_ignore_ascii_case("true"),
         region: value("aws:RequestedRegion"),
         user_agent: value("aws:UserAgent"),
+        unknown_keys,
     }
 }

@@ -44,7 +44,7 @@ pub(crate) async fn who_can(
     } = message;
     check_limits("", &action, &resource, &context)?;
     let (context, page) = (pairs(context), page(max_items, marker)?);
-    let question = WhoCan { action, resource, context, page };
+    let question = WhoCan { action, resource, context, absent_keys: Vec::new(), page };
     let ((listing, ends), paths, in_part, gaps, consistency_token) = if with_paths {
         let (listing, paths, token) =
             access::who_can_with_paths(&call, &question, ownership, &token).await?;

@@ -64,7 +64,7 @@ impl Admission {
 }
 
 fn address(request: &RequestContext) -> IpAddr {
-    request.source_ip.map_or(IpAddr::from([0; 4]), identity::console::client_network)
+    request.sender().map_or(IpAddr::from([0; 4]), identity::console::client_network)
 }
 
 fn throttled() -> Error {

@@ -74,7 +74,13 @@ impl ProxyChecks {
             if !matches!(plan.outcome, Planned::Filter(Filter::All)) {
                 let principal = plan.principal.unwrap_or_else(|| ANONYMOUS.to_owned());
                 let resource = format!("{prefix}*");
-                return Err(ClientRefusal::Denied { principal, action, resource }.into());
+                return Err(ClientRefusal::Denied {
+                    principal,
+                    action,
+                    resource,
+                    lacked_keys: plan.undeclared_keys,
+                }
+                .into());
             }
         }
         Ok(())
