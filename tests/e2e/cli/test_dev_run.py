@@ -83,6 +83,29 @@ def test_a_script_that_polls_passes_and_its_racy_version_fails(run, tmp_path, mo
     ]
 
 
+def test_naming_stale_allow_fails_a_revoked_user_that_polls_until_it_is_denied(run, tmp_path):
+    script = """if True:
+        import json, os, boto3, botocore.exceptions
+        settled = boto3.client("iam", endpoint_url=os.environ["AWS_ENDPOINT_URL"] + "/~all/")
+        own = dict(UserName="eve", PolicyName="p")
+        statement = dict(Effect="Allow", Action="iam:ListUsers", Resource="*")
+        settled.create_user(UserName="eve")
+        settled.put_user_policy(**own, PolicyDocument=json.dumps(dict(Statement=statement)))
+        key = settled.create_access_key(UserName="eve")["AccessKey"]
+        eve = boto3.Session(key["AccessKeyId"], key["SecretAccessKey"]).client("iam")
+        boto3.client("iam").delete_user_policy(**own)
+        try:
+            while True:
+                eve.list_users()
+        except botocore.exceptions.ClientError as error:
+            print(error.response["Error"]["Code"])
+    """
+    done = run("--fail-on=stale-allow", sys.executable, "-c", script, status=3)
+    assert done.stdout == "AccessDenied\n"
+    [found] = stale_answers(tmp_path)
+    assert (found["kind"], found["polled"]) == ("stale-allow", found["count"])
+
+
 def test_a_poll_gets_the_error_of_each_missed_write(run, tmp_path):
     script = Path(__file__).parent / "scripts" / "assume.py"
     assert "AccessDenied" in run(sys.executable, script, "InvalidClientTokenId", status=1).stderr

@@ -41,7 +41,8 @@ pub struct Arguments {
     cluster: ClusterArguments,
     /// Exit with 3 if the command succeeds but got a stale answer of these kinds, or an answer that
     /// could not be compared. The kinds are stale-allow, missed-removal, stale-write, stale-read,
-    /// stale-denial, stale-error and any. The attempts of a call that polls do not count.
+    /// stale-denial, stale-error and any. The attempts of a call that polls count only if you name
+    /// stale-allow.
     #[arg(long, value_name = "KINDS", value_delimiter = ',', value_parser = parse_kind)]
     fail_on: Vec<Selected>,
     /// Run the command once for each route, each time on a new cluster. The exit status is the
@@ -185,7 +186,8 @@ async fn run_in(
         save(&report, layout, directory).map_err(cannot_write(directory))?;
     }
     let fails = |Selected(wanted): &Selected| {
-        !report.is_complete() || report.kinds().any(|kind| wanted.is_none_or(|it| it == kind))
+        !report.is_complete()
+            || wanted.map_or_else(|| report.kinds().next().is_some(), |kind| report.has(kind))
     };
     Ok(if status == 0 && arguments.fail_on.iter().any(fails) { STALE } else { status })
 }

@@ -119,6 +119,13 @@ impl Report {
         self.stale_answers.iter().filter(|finding| !finding.is_poll()).map(|finding| finding.kind)
     }
 
+    /// Returns true if the report fails a run that names this kind. A poll excuses no stale allow,
+    /// because the revoked caller got its access.
+    pub(crate) fn has(&self, kind: Kind) -> bool {
+        let counts = |it: &Finding| kind == Kind::StaleAllow || !it.is_poll();
+        self.stale_answers.iter().any(|it| it.kind == kind && counts(it))
+    }
+
     pub(crate) fn is_complete(&self) -> bool {
         self.not_compared.is_empty()
     }
@@ -192,7 +199,9 @@ impl Report {
         let polled = self.stale_answers.iter().map(|it| it.polled).sum();
         if polled > 0 {
             let attempts = counted(polled, "stale answer");
-            lines.push(format!("{attempts} went to calls that polled, which --fail-on permits"));
+            lines.push(format!(
+                "{attempts} went to calls that polled, which only --fail-on stale-allow can count"
+            ));
         }
         if let Some(call) = &self.lag_ran_out_before {
             lines.push(format!(
