@@ -185,7 +185,8 @@ def test_a_replica_proposes_through_a_writer_that_does_not_lead(servers):
     replica = join(leader).ready()
     replica.stop()
     assert other.status()["leader"] == 1
-    moved = {"node": 3, "grpc_address": "moved:1", "feature_level": 5}
+    level = leader.status()["nodes"][2]["feature_level"]
+    moved = {"node": 3, "grpc_address": "moved:1", "feature_level": level}
     with Peer(replica.data_dir) as peer:
         reply = peer.call(other.grpc, "Fleet/Propose", {"command": {"update_node": moved}})
     assert reply.reply.HasField("done")

@@ -28,7 +28,7 @@ use crate::{
 
 /// The data format that this version supports. It grows by one with each release that adds fields
 /// or changes how they are read.
-pub const FEATURE_LEVEL: u32 = 5;
+pub const FEATURE_LEVEL: u32 = 6;
 
 /// The fields added after level 1, each with the level that introduced it.
 static SINCE: LazyLock<Vec<(u16, u32)>> =
