@@ -8,6 +8,8 @@
 //! each layer separately: a name in an identity policy does not get past a permissions boundary. An
 //! `Allow` that names the action's service is never affected.
 
+mod control;
+
 use std::cell::LazyCell;
 
 use crate::{
@@ -35,7 +37,8 @@ pub enum Privilege {
 }
 
 /// Every `writ:` action and Kubernetes verb, and the privileged actions of AWS's services. Another
-/// `writ:` or `kubernetes:` action counts as [`Privilege::Control`].
+/// `writ:` or `kubernetes:` action counts as [`Privilege::Control`]. Merges read the table, so a
+/// change of its Kubernetes verbs or of its actions of `Control` needs a feature level.
 const ACTIONS: &[(&str, Privilege)] = {
     use Privilege::{Control, Ordinary, ReadsCredentials, ReadsEntities};
     &[

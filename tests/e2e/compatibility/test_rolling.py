@@ -238,6 +238,34 @@ def test_both_versions_share_leases_and_the_data_of_level_4(cluster):
         cluster.assert_equal_digests()
 
 
+@pytest.mark.skipif(RELEASED_LEVEL < 4, reason="the release has no help desk")
+def test_both_versions_doubt_the_same_resets(cluster):
+    """An upgraded writer resets two users, while a released one promotes them."""
+    iam, key = cluster.iam(1, prefix="~all"), new_user_key(cluster, "desk")
+    iam.attach_user_policy(UserName="desk", PolicyArn="arn:aws:iam::aws:policy/WritHelpDesk")
+    for service in "iam", "kubernetes":
+        iam.create_user(UserName=service)
+        iam.create_login_profile(UserName=service, Password="Correct1horse")
+    kill_and_choose(cluster, 1, binary())
+    cluster.restart(1)
+    cluster.wait("--timeout", "60s")
+    for number in 2, WRITERS, REPLICA:
+        cluster.kill(number)
+    for service in "iam", "kubernetes":
+        of(cluster, "iam", 1, key).update_login_profile(UserName=service, Password="Paper3clip!")
+    cluster.kill(1)
+    cluster.restart_together(2, WRITERS)
+    for service in "iam", "kubernetes":
+        promotion = {"PolicyName": "p", "PolicyDocument": allow(f"{service}:*")}
+        cluster.iam(WRITERS).put_user_policy(UserName=service, **promotion)
+    cluster.restart_together(1, REPLICA)
+    cluster.wait("--timeout", "60s")
+    listing = "conflicts", "list", "--endpoint"
+    [conflicts] = {cluster.writ(*listing, cluster.grpc(it)).stdout for it in WRITER_NUMBERS}
+    assert "user iam: login profile" in conflicts
+    cluster.assert_equal_digests()
+
+
 @pytest.mark.skipif(RELEASED_LEVEL != 3, reason="the rule changes between levels 3 and 4")
 def test_waits_stay_true_while_the_rule_for_leases_changes(tmp_path):
     with contextlib.ExitStack() as stack:

@@ -1,12 +1,12 @@
 //! The condition key `writ:UserIsPrivileged`, which keeps a help desk away from administrators.
 //!
 //! A user is *privileged* if it, or a role that it may reach, may change access or take over
-//! another principal.
+//! another principal, or has an action that amounts to that.
 //!
 //! **Invariants.** The test errs towards "privileged": it counts every side of a conflict, and
 //! ignores conditions, denies and boundaries. It uses the actions of the search for escalations,
 //! so the other users cannot escalate, even together. A concurrent gain doubts a call that relied
-//! on "not privileged". The recheck reads the list of powers, so a new one needs a feature level.
+//! on "not privileged". The recheck reads the list of powers, so a new one needs a new [`Probe`].
 
 pub(crate) mod derived;
 
@@ -14,7 +14,8 @@ use std::{collections::BTreeSet, sync::LazyLock};
 
 use model::{AccountId, UniqueId, UniqueIdKind, fold};
 use policy::{
-    Context, ContextValue, Document, Effect, Layers, Principal, Statement, analysis::matcher,
+    Context, ContextValue, Document, Effect, Layers, Principal, Privilege, Statement,
+    analysis::matcher,
 };
 use wire::v1;
 
@@ -36,8 +37,8 @@ use crate::{
 };
 
 pub(crate) const KEY: &str = "writ:userisprivileged";
-/// The action of a recorded decision that every policy with a power "denies". See [`exceeds`].
-pub(crate) const PROBE: &str = "unprivileged";
+/// From this level, every node can recheck [`Probe::Control`].
+const CONTROL_LEVEL: u32 = 6;
 const ASSUME: &str = "sts:assumerole";
 /// The actions that have the key.
 pub(crate) const GUARDED: [&str; 7] = [
@@ -75,6 +76,56 @@ static POWERS: LazyLock<Vec<(String, bool)>> = LazyLock::new(|| {
     // These two count by the roles that they lead to.
     all.filter(|(action, _)| ![ASSUME, "sts:tagsession"].contains(&action.as_str())).collect()
 });
+
+/// The further actions of [`Probe::Control`], in the form of [`POWERS`].
+static CONTROLLING: LazyLock<Vec<(String, bool)>> =
+    LazyLock::new(|| Privilege::controlling_actions().map(|it| (it.to_owned(), false)).collect());
+
+/// A recorded decision that every policy with a power "denies". The record selects the powers, so
+/// nodes of all versions recheck it alike.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Probe {
+    /// The powers over Writ's own entities and its cluster. Feature level 5 records this one.
+    Commands,
+    /// Also each action that amounts to the control of IAM. A call always tests this one.
+    Control,
+}
+
+impl Probe {
+    /// Returns the probe that a recorded decision with this action is.
+    pub fn of(action: &str) -> Option<Self> {
+        [Self::Commands, Self::Control].into_iter().find(|probe| probe.action() == action)
+    }
+
+    pub(crate) fn action(self) -> &'static str {
+        match self {
+            Self::Commands => "unprivileged",
+            Self::Control => "uncontrolling",
+        }
+    }
+
+    /// Returns true if a policy may make its holder privileged. The lines of `seen` are a user's
+    /// name, and then the patterns of the roles that the holder was known to reach.
+    pub fn is_exceeded_by(self, document: &Document, seen: &str) -> bool {
+        let (name, known) = seen.split_once('\n').unwrap_or((seen, ""));
+        let is_new = |pattern: &String| known.lines().all(|it| it != pattern);
+        document.statements().iter().filter(|it| it.effect() == Effect::Allow).any(|it| {
+            self.finds_power(it, Some(name).filter(|name| !name.is_empty()))
+                || it.is_about(ASSUME) && patterns(it, &Context::new()).iter().any(is_new)
+        })
+    }
+
+    fn finds_power(self, statement: &Statement, user_name: Option<&str>) -> bool {
+        has_power(statement, &POWERS, user_name)
+            || match self {
+                Self::Commands => false,
+                Self::Control => {
+                    has_power(statement, &CONTROLLING, user_name)
+                        || statement.may_control_kubernetes()
+                }
+            }
+    }
+}
 
 /// Returns the key of a call on an entity, if the caller's policies read it.
 pub(crate) fn key(
@@ -153,17 +204,6 @@ pub fn trusted(account: AccountId, document: &Document, stored: &v1::Document) -
     allowing.flat_map(Statement::principals).filter_map(id).chain(bound).collect()
 }
 
-/// Returns true if a policy may make its holder privileged. The lines of `seen` are a user's name,
-/// and then the patterns of the roles that the holder was known to reach.
-pub fn exceeds(document: &Document, seen: &str) -> bool {
-    let (name, known) = seen.split_once('\n').unwrap_or((seen, ""));
-    let is_new = |pattern: &String| known.lines().all(|it| it != pattern);
-    document.statements().iter().filter(|it| it.effect() == Effect::Allow).any(|it| {
-        has_power(it, Some(name).filter(|name| !name.is_empty()))
-            || it.is_about(ASSUME) && patterns(it, &Context::new()).iter().any(is_new)
-    })
-}
-
 /// Makes the changes that could make a principal privileged doubt the running command.
 fn rely_on(identity: &Identity, entity @ Entity { account, id }: Entity, seen: String) {
     let reached = identity.doubts().reach(identity.state(), entity).into_iter();
@@ -171,14 +211,16 @@ fn rely_on(identity: &Identity, entity @ Entity { account, id }: Entity, seen: S
         reached.chain([id, UniqueId::root(account)]).filter_map(|id| Marker::Gains(id).id());
     depend_on(Marker::NewRoles(account).id().filter(|_| seen.contains('\n')));
     if revocations::is_enabled(identity) {
-        note_unprivileged(entity, seen, gains);
+        let is_known = identity.feature_level() >= CONTROL_LEVEL;
+        let probe = if is_known { Probe::Control } else { Probe::Commands };
+        note_unprivileged(entity, (probe, seen), gains);
     } else {
         depend_on(gains);
     }
 }
 
-/// Returns a user and the roles that it may reach, each with its lines for [`exceeds`]. Returns
-/// `None` if the user is privileged.
+/// Returns a user and the roles that it may reach, each with its lines for
+/// [`Probe::is_exceeded_by`]. Returns `None` if the user is privileged.
 fn reached_unless_privileged(
     identity: &Identity,
     user: Entity,
@@ -205,17 +247,17 @@ fn own_powers(
     let layers = layers_with(identity, &caller_of(account, principal_of(id)?), grants)?;
     let name = (id.kind() == Some(UniqueIdKind::User)).then(|| identity.face(entity).name);
     let (patterns, own_account) = (role_patterns(&layers), format!("arn:aws:iam::{account}:"));
-    let is_privileged = allows(&layers).any(|statement| has_power(statement, name.as_deref()))
+    let is_privileged = allows(&layers).any(|it| Probe::Control.finds_power(it, name.as_deref()))
         || patterns.iter().any(|pattern| !pattern.starts_with(&own_account));
     (!is_privileged).then_some((name, patterns))
 }
 
 /// Returns true if these policies make any holder privileged by themselves.
 pub(crate) fn has_powers(layers: &Layers) -> bool {
-    allows(layers).any(|statement| has_power(statement, Some("${holder}")))
+    allows(layers).any(|statement| Probe::Control.finds_power(statement, Some("${holder}")))
 }
 
-fn has_power(statement: &Statement, user_name: Option<&str>) -> bool {
+fn has_power(statement: &Statement, powers: &[(String, bool)], user_name: Option<&str>) -> bool {
     let mut keys = Context::new();
     keys.insert_many("aws:username", user_name);
     let mut patterns = patterns(statement, &keys);
@@ -229,7 +271,7 @@ fn has_power(statement: &Statement, user_name: Option<&str>) -> bool {
         pattern.contains(":user/") && user_name.is_some() && name == user_name
     };
     let reaches_others = !patterns.iter().all(is_own);
-    let mut powers = POWERS.iter().filter(|(_, on_itself)| *on_itself || reaches_others);
+    let mut powers = powers.iter().filter(|(_, on_itself)| *on_itself || reaches_others);
     !patterns.is_empty() && powers.any(|(action, _)| statement.is_about(action))
 }
 

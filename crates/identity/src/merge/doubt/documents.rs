@@ -13,7 +13,7 @@ use wire::{Message as _, transaction::Meta, v1};
 
 use super::Doubts;
 use crate::{
-    authz::privileged,
+    authz::privileged::Probe,
     state::{
         field::POLICY_VERSION,
         index::{Index, parse_document},
@@ -42,8 +42,8 @@ pub(super) struct Summary {
 
 impl Summary {
     pub(super) fn of(document: &Document, action: &str) -> Self {
-        if action == privileged::PROBE {
-            let may_deny = privileged::exceeds(document, "");
+        if let Some(probe) = Probe::of(action) {
+            let may_deny = probe.is_exceeded_by(document, "");
             return Self { may_deny, may_omit: true, ..Self::default() };
         }
         let may_allow = bears_on(document, Effect::Allow, action);

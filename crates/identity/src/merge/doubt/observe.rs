@@ -17,7 +17,7 @@ use crate::{
     state::{entity, field, index::parse_document},
 };
 pub use crate::{
-    authz::privileged::{exceeds, trusted},
+    authz::privileged::{Probe, trusted},
     merge::reencrypted::comparable,
 };
 

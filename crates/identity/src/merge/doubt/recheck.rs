@@ -27,7 +27,7 @@ use super::{
 };
 use crate::{
     Identity,
-    authz::privileged,
+    authz::privileged::Probe,
     iam::{policy::aws::AwsPolicy, timed::is_grant_write},
     merge::record::{Decision, Record, arn_slots},
     organizations::organization::whole,
@@ -235,7 +235,7 @@ impl<'a> Recheck<'a> {
 
     fn refused(&self) -> When {
         let Decision { principal, is_bound, is_granted, .. } = *self.decision;
-        if self.decision.action == privileged::PROBE {
+        if Probe::of(&self.decision.action).is_some() {
             return self.holder(principal).denies;
         }
         let places = [whole(), UniqueId::root(principal.account)].into_iter().filter(|_| is_bound);
@@ -357,11 +357,11 @@ impl<'a> Recheck<'a> {
         match summary {
             summary if summary.is_silent() => return Sway::of_nothing(),
             summary if summary.allows_all() => return self.sway(Bearing::Allows),
-            _ if action == privileged::PROBE => {
-                let denies = privileged::exceeds(document, &self.decision.resource);
-                return Sway { denies: When::always_if(denies), fails: When::always() };
-            }
             _ => {}
+        }
+        if let Some(probe) = Probe::of(action) {
+            let denies = probe.is_exceeded_by(document, &self.decision.resource);
+            return Sway { denies: When::always_if(denies), fails: When::always() };
         }
         let (mut recorded, mut stale, mut is_stale) = (Context::new(), Vec::new(), When::NEVER);
         let mut lacks_key = false;

@@ -11,7 +11,7 @@ use super::{Decision, KeyList, RecordedKeys, arn_slots, resource_tag, slots_of};
 use crate::{
     Caller, Identity,
     authority::{Needs, revocation},
-    authz::{effective::PolicyRef, privileged::PROBE},
+    authz::{effective::PolicyRef, privileged::Probe},
     merge::{
         footprint::{self, Allowed},
         marker::Marker,
@@ -85,12 +85,12 @@ pub(crate) fn note_decision(
 /// Notes that the call needs a principal to be unprivileged, and the markers of its gains.
 pub(crate) fn note_unprivileged(
     principal: Entity,
-    seen: String,
+    (probe, seen): (Probe, String),
     gains: impl Iterator<Item = UniqueId>,
 ) {
     let decision = Decision {
         principal,
-        action: PROBE.to_owned(),
+        action: probe.action().to_owned(),
         resource: seen,
         is_bound: false,
         is_granted: true,

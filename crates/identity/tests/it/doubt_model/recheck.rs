@@ -15,9 +15,6 @@ use super::{
     markers::PERMISSIONS,
 };
 
-/// The action of a decision that each policy with a power denies.
-pub(super) const UNPRIVILEGED: &str = "unprivileged";
-
 /// The state in which a transaction might have run.
 #[derive(Clone, Copy)]
 pub(super) struct Outlook<'a> {
@@ -65,7 +62,7 @@ impl<'a> Outlook<'a> {
     /// Returns true if the caller's own policies, its boundary or an SCP may refuse a request.
     pub(super) fn denies(self, asked: &Decision) -> bool {
         let (account, id) = entity(asked.account, &asked.principal);
-        if asked.action == UNPRIVILEGED {
+        if observe::Probe::of(&asked.action).is_some() {
             return self.holder(asked, account, id).may_deny;
         }
         let refuses = |it: Sway| it.may_deny || !it.must_allow;
@@ -170,9 +167,9 @@ impl<'a> Outlook<'a> {
         Sway::one_of(values.into_iter().map(|value| {
             let document = value.map(|it| observe::document(key.field.tag, &it));
             let Some(document) = document.or(fallback.clone()) else { return Sway::default() };
-            if asked.action == UNPRIVILEGED {
+            if let Some(probe) = observe::Probe::of(&asked.action) {
                 return Sway {
-                    may_deny: observe::exceeds(&document, &asked.resource),
+                    may_deny: probe.is_exceeded_by(&document, &asked.resource),
                     must_allow: false,
                 };
             }

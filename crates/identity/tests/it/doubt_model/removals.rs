@@ -10,7 +10,7 @@ use super::{
     compare::{decode, entity, field, slot, text},
     fact::Fact,
     marker::Marker,
-    recheck::{Outlook, UNPRIVILEGED},
+    recheck::Outlook,
 };
 
 /// Returns true if the removal may be allowed after `giver` and any of `by`, for the entity's real
@@ -19,7 +19,8 @@ pub(super) fn may_follow(model: &Model, by: Set, (tx, giver): (&Tx, &Tx), owner:
     let Some(record) = tx.record.as_ref().filter(|_| giver.record.is_some()) else { return true };
     let before = tx.past | giver.past | giver.bit;
     let outlook = Outlook { model, tx, before, maybe: 0, is_mirrored: false };
-    let mut requests = record.decisions.iter().filter(|it| it.action != UNPRIVILEGED);
+    let mut requests =
+        record.decisions.iter().filter(|it| observe::Probe::of(&it.action).is_none());
     if !tx.declares(Fact::WhileValid) {
         return !requests
             .any(|it| outlook.is_locked_out(it) || outlook.denies(&outlook.about(it, owner)));

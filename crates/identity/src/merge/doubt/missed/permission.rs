@@ -11,7 +11,7 @@ use wire::{Message, transaction::Meta, v1};
 
 use super::{Doubts, Race};
 use crate::{
-    authz::privileged,
+    authz::privileged::Probe,
     merge::{
         doubt::{
             documents::Documents,
@@ -40,7 +40,7 @@ impl Doubts {
         let evaluate = || {
             let (claims, follows) = self.sides(race)?;
             let record = Record::among(claims.keys.iter()).filter(|_| follows.has_record())?;
-            let mut requests = record.decisions.iter().filter(|it| it.action != privileged::PROBE);
+            let mut requests = record.decisions.iter().filter(|it| Probe::of(&it.action).is_none());
             self.after_giver(state, race, |outlook| {
                 if claims.counts_while_valid() {
                     return requests.fold(outlook.spares_credential(&claims), |all, request| {

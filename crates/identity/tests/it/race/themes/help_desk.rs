@@ -33,6 +33,7 @@ pub(super) const HELP_DESK: Theme = Theme {
         "AddUserToGroup h ann",
         "Attach{Owner}Policy {owner} A",
         "Put{Owner}Policy {owner} i allow:iam:*",
+        "Put{Owner}Policy {owner} i allow:kubernetes:*",
         "ImportUser ann policy:A",
         "CreatePolicyVersion P allow:* default",
         "SetDefaultPolicyVersion P {version}",
