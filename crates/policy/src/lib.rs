@@ -72,6 +72,7 @@ mod principal;
 mod privilege;
 mod reliance;
 mod resource;
+mod restricted_ids;
 mod service;
 mod short_arn;
 mod statement;
@@ -103,6 +104,7 @@ pub use principal::Principal;
 pub use privilege::Privilege;
 pub use reliance::rests_on_resource;
 pub use resource::{CallerSession, ResourceLayer};
+pub use restricted_ids::RestrictedIds;
 pub use statement::{Effect, Statement};
 pub use trust::{TrustCaller, TrustGrant, evaluate_federated, evaluate_service, evaluate_trust};
 

@@ -268,6 +268,21 @@ def test_a_principal_is_left_out_if_any_restriction_on_it_is(account):
     assert by_arn(account.export(), account.id).keys() == {arn("user/fine"), stale["Arn"]}
 
 
+def test_a_restriction_on_a_groups_id_or_on_a_part_of_an_id_fails_its_entity(account):
+    def deny(operator, key, value):
+        return document("*", "Deny", Condition={operator: {key: value}})
+
+    group = "AGPAEXAMPLEEXAMPLE234"
+    content = dump(
+        entity("group/team", GroupId=group),
+        entity("user/ada", UserId="AIDAEXAMPLEEXAMPLE234"),
+        entity("user/member", deny("ForAnyValue:StringEquals", "writ:PrincipalGroupIds", group)),
+        entity("group/by-start", deny("StringLike", "aws:userid", "AIDAEXAMPLE*")),
+        entity("group/by-type", deny("StringLike", "aws:userid", "AIDA*")),
+    )
+    account.load(content, failures=dict.fromkeys(["member", "by-start"], "unique id"))
+
+
 def test_a_restriction_that_a_changed_id_would_weaken_fails_its_entity(operator, account):
     def deny(**more):
         return document("s3:*", "Deny", **more)

@@ -247,3 +247,17 @@ def test_a_revocation_at_a_cut_off_writer_wins(cluster, iam, call):
     cuts.heal(cluster)
     for number in 1, 3:
         assert refusal(of(cluster, "iam", number, key).list_users)[1] == 403
+
+
+def test_a_user_stays_deleted_while_a_group_denies_its_id(cluster, iam):
+    own = {"GroupName": "limits", "PolicyName": "not-kim"}
+    by_id = {"StringEquals": {"aws:userid": iam.create_user(UserName="kim")["User"]["UserId"]}}
+    deny = {"Effect": "Deny", "Action": "s3:*", "Resource": "*", "Condition": by_id}
+    iam.create_group(GroupName="limits")
+    iam.put_group_policy(**own, PolicyDocument=json.dumps({"Statement": deny}))
+    iam.delete_user(UserName="kim")
+    [step] = preview(cluster, "user/kim")["steps"]
+    assert "inline policy not-kim of" in step["refusal"] and "group/limits" in step["refusal"]
+    assert writ(cluster, "undelete", "user/kim", "--yes").returncode == 1
+    iam.delete_group_policy(**own)
+    succeeds(writ(cluster, "undelete", "user/kim", "--yes"))

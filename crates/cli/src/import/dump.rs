@@ -48,7 +48,7 @@ struct Owner {
     #[serde(alias = "UserName", alias = "GroupName", alias = "RoleName")]
     #[serde(alias = "InstanceProfileName")]
     name: String,
-    #[serde(alias = "UserId", alias = "RoleId")]
+    #[serde(alias = "UserId", alias = "GroupId", alias = "RoleId")]
     id: Option<String>,
     arn: String,
     path: Option<String>,

@@ -58,7 +58,7 @@ impl Key {
 pub(super) struct Item {
     pub(super) kind: Kind,
     pub(super) entity: ImportedEntity,
-    /// A user's or role's unique id in the dumped account.
+    /// A user's, group's or role's unique id in the dumped account.
     pub(super) unique_id: Option<String>,
     /// A cause of failure that is known without asking a node.
     pub(super) fault: Option<String>,

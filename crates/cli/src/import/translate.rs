@@ -4,8 +4,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use model::AccountId;
-use serde_json::Value;
+use model::{AccountId, UniqueId};
+use policy::{Document, DocumentKind, RestrictedIds};
 
 use super::item::{Item, Kind};
 
@@ -92,44 +92,30 @@ pub(super) fn without_variables(value: &str) -> String {
     [first].into_iter().chain(rest).collect()
 }
 
-/// Finds the policies that name a principal of the dump by unique id, such as in `aws:userid`. The
-/// principal gets a new id, so the test stops matching it.
+/// Finds the policies that name a principal or group of the dump by unique id, such as in
+/// `aws:userid`. The entity gets a new id, so the test stops matching it.
 pub(super) fn check_unique_ids(items: &mut [Item]) {
-    let ids: BTreeSet<String> = items.iter().filter_map(|item| item.unique_id.clone()).collect();
-    let find = |text: &str| {
-        let words = text.split(|c: char| !c.is_ascii_alphanumeric());
-        let mut words = words.filter(|word| word.starts_with("AIDA") || word.starts_with("AROA"));
-        words.find_map(|word| ids.get(word))
-    };
+    let ids: BTreeSet<UniqueId> =
+        items.iter().filter_map(|item| item.unique_id.as_ref()?.parse().ok()).collect();
     for item in items.iter_mut().filter(|item| item.kind != Kind::AwsPolicy) {
-        let texts = item.entity.documents.iter().map(|document| &document.text);
-        for text in texts.chain([&item.entity.trust_policy]) {
-            let Some(id) = find(text) else { continue };
-            item.warnings.push(format!("a policy names the unique id {id}, which changes"));
-            let document: Value = serde_json::from_str(text).unwrap_or_default();
-            if let Some(id) = restrictions(&document).iter().find_map(|one| find(&one.to_string()))
+        let texts = item.entity.documents.iter().map(|it| (&it.text, DocumentKind::Identity));
+        for (text, kind) in texts.chain([(&item.entity.trust_policy, DocumentKind::Trust)]) {
+            let words = text.split(|c: char| !c.is_ascii_alphanumeric());
+            if let Some(id) = words.filter_map(|word| word.parse().ok()).find(|id| ids.contains(id))
             {
+                item.warnings.push(format!("a policy names the unique id {id}, which changes"));
+            }
+            // The node refuses a document that does not parse.
+            let restricted = Document::parse(text, kind).ok().map(|it| RestrictedIds::of(&it));
+            let Some(restricted) = restricted.filter(|it| !it.is_empty()) else { continue };
+            if let Some(id) = ids.iter().find(|id| restricted.contains(**id)) {
                 item.fault = Some(format!(
-                    "a policy restricts the unique id {id}, which changes; name the principal by \
-                     ARN, such as with aws:PrincipalArn"
+                    "a policy restricts the unique id {id}, which changes; test the name instead, \
+                     such as with aws:PrincipalArn or writ:PrincipalGroups"
                 ));
             }
         }
     }
-}
-
-/// Returns the principals and conditions that take access away from the values that they list.
-fn restrictions(document: &Value) -> Vec<&Value> {
-    let statements = &document["Statement"];
-    let mut found = Vec::new();
-    for statement in statements.as_array().map_or(std::slice::from_ref(statements), Vec::as_slice) {
-        let denies = statement["Effect"] == "Deny";
-        found.extend(denies.then_some(&statement["Principal"]));
-        for (operator, tests) in statement["Condition"].as_object().into_iter().flatten() {
-            found.extend((denies != operator.contains("Not")).then_some(tests));
-        }
-    }
-    found
 }
 
 #[cfg(test)]

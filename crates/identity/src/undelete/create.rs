@@ -42,6 +42,8 @@ impl Step<'_> {
         entity.disabled = kind == UniqueIdKind::User;
         parts.iter().for_each(|part| self.describe(&mut entity, part));
         self.check(kind, &entity, &parts);
+        self.check_stored_policies(kind, &parts);
+        self.check_returning_policies(&parts);
         self.check_neighbours(bin.entity(old), &parts);
         if !self.shown.refusal.is_empty() {
             return Ok(());

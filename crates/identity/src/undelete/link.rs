@@ -50,6 +50,7 @@ impl Step<'_> {
             return Ok(());
         }
         wanted.extend(others.into_iter().filter(|part| part.is_needed && self.admit(part, true)));
+        self.check_returning_policies(&wanted);
         self.check_neighbours(holder, &wanted);
         if wanted.iter().any(|part| bin.may_have(part, Effect::Allow)) {
             bin.reassert_restrictions(holder, &mut self.writes);

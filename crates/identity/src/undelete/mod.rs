@@ -8,6 +8,7 @@ pub(crate) mod bin;
 mod create;
 pub(crate) mod doubted;
 mod former;
+mod former_ids;
 mod link;
 mod neighbours;
 pub(crate) mod operands;

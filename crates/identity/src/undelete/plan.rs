@@ -15,6 +15,7 @@ use super::{
     Undelete,
     bin::{self, Bin, Entry, Presence, Topic, any_member, by_name, name_in},
     demand_reading,
+    former_ids::Restriction,
     record::KINDS,
     step::{CREATE, NONE, Step},
 };
@@ -32,6 +33,8 @@ pub struct Planner {
     /// For each of them, the matching namesakes that were deleted before it.
     earlier: BTreeMap<UniqueId, Vec<UniqueId>>,
     planned: BTreeMap<UniqueId, usize>,
+    /// The planned entities' policies that restrict an id.
+    restrictions: Vec<Restriction>,
     /// The selected entities that are back or planned.
     back: BTreeSet<UniqueId>,
     /// The remaining entities that may have had links, each with their targets.
@@ -89,10 +92,10 @@ impl Planner {
             Vec::from_iter(by_name.into_values().rev().filter_map(|mut it| Some((it.pop()?, it))));
         let (deleted, earlier) =
             (earlier.iter().map(|(id, _)| *id).collect(), earlier.into_iter().collect());
-        let (planned, back, holders, steps) = Default::default();
+        let (planned, restrictions, back, holders, steps) = Default::default();
         let unmatched =
             unmatched.chain(found.is_empty().then_some(&filter.author)).cloned().collect();
-        Ok(Self { force, deleted, earlier, planned, back, holders, steps, unmatched })
+        Ok(Self { force, deleted, earlier, planned, restrictions, back, holders, steps, unmatched })
     }
 
     /// Returns the filter's entities that match no deletion, and its author if nothing matches.
@@ -106,7 +109,7 @@ impl Planner {
         let Some((id, linked)) = next.or_else(|| self.holders.pop_first()) else { return false };
         let command = Undelete { linked, force: self.force, ..Undelete::new(id) };
         let bin = Bin::new(identity, ctx.caller.account);
-        let (Step { mut shown, restricts, .. }, result) =
+        let (Step { mut shown, restricts, restrictions, .. }, result) =
             Step::run(Bin { planned: &self.planned, ..bin }, ctx, &command);
         let is_creation = command.linked.is_empty();
         if is_creation {
@@ -119,8 +122,13 @@ impl Planner {
                      selects it"
                 ));
             }
+            if shown.change == CREATE && shown.refusal.is_empty() {
+                let refusal = self.restrictions.iter().find_map(|it| it.refusal(bin, id));
+                shown.refusal = refusal.unwrap_or_default();
+            }
             if shown.change == CREATE && shown.refusal.is_empty() && result.is_ok() {
                 self.planned.insert(id, self.planned.len());
+                self.restrictions.extend(restrictions);
             }
             if self.planned.contains_key(&id) || bin.presence(id) != Presence::Missing {
                 self.find_holders(bin, id, &mut shown);

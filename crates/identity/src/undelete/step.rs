@@ -13,6 +13,7 @@ use wire::v1::{self, BinCause};
 use super::{
     bin::{self, Bin, Presence, Topic, any_member},
     demand_reading,
+    former_ids::Restriction,
     parts::{Fate, Part},
     restrictions::trust_denies,
 };
@@ -51,6 +52,8 @@ pub(super) struct Step<'a> {
     pub(super) entry: v1::BinEntry,
     /// True if a link that comes back restricts the entity.
     pub(super) restricts: bool,
+    /// The policies that come back and restrict an id.
+    pub(super) restrictions: Vec<Restriction>,
     hash: Sha256,
 }
 
@@ -114,7 +117,9 @@ impl<'a> Step<'a> {
         };
         let entry = v1::BinEntry { cause: BinCause::Undelete.into(), ..Default::default() };
         let (writes, hash) = (Writes::new(bin.account), Sha256::new_with_prefix(&shown.id));
-        let mut step = Self { bin, ctx, command, shown, writes, entry, restricts: false, hash };
+        let (restricts, restrictions) = Default::default();
+        let mut step =
+            Self { bin, ctx, command, shown, writes, entry, restricts, restrictions, hash };
         let result = if command.linked.is_empty() { step.create() } else { step.link() };
         let hash: [u8; 32] = step.hash.finalize_reset().into();
         step.shown.fingerprint = HEXLOWER.encode(&hash[..16]);

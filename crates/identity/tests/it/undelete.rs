@@ -3,6 +3,8 @@
 //! Besides the steps of a history, `CALLER Undelete TYPE/NAME… [force]` applies a plan,
 //! and `CALLER Deprovision NAME` deletes a user or group with its parts.
 
+mod former_ids;
+
 use identity::{
     Caller, Command, Ctx, Identity, Reply,
     directory::{GroupChange, Kind, Provision, Subject},
