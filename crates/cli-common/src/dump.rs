@@ -1,11 +1,13 @@
 //! Takes the entities of an export apart, so that a node and `writ diff` name the same parts.
 //!
 //! **Invariants.** Every member of an entity is a part, unless it is derived from others. So a new
-//! member of the export needs no change here.
+//! member of the export needs no change here. A grant and its end are one part, so no undoing can
+//! take one without the other.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use serde_json::{Map, Value};
+use model::Timestamp;
+use serde_json::{Map, Value, json};
 
 /// The lists of an export.
 pub const LISTS: [&str; 4] = ["UserDetailList", "GroupDetailList", "RoleDetailList", "Policies"];
@@ -13,6 +15,12 @@ pub const LISTS: [&str; 4] = ["UserDetailList", "GroupDetailList", "RoleDetailLi
 pub const IDS: [&str; 4] = ["UserId", "GroupId", "RoleId", "PolicyId"];
 /// The start of the parts that are a user's groups.
 pub const GROUPS: &str = "GroupList/";
+/// The member that has the end of a grant, in its part and in the items of [`GRANTS`].
+pub const UNTIL: &str = "Until";
+/// The list of an entity's grants.
+const GRANTS: &str = "WritGrants";
+/// The start of the parts that can be grants, each with the member that names the target.
+const LINKS: [(&str, &str); 2] = [(GROUPS, "GroupName"), ("AttachedManagedPolicies/", "PolicyArn")];
 /// Stands for the part of a call that changed none.
 pub const REPEATED: &str = "Repeated";
 /// The members that name an item of a list. The first one that the item has counts.
@@ -46,7 +54,7 @@ pub fn id(entity: &Value) -> Option<&str> {
 /// Takes an entity apart.
 pub fn parts(entity: &Value) -> Parts {
     let mut parts = Parts::new();
-    for (member, value) in own_members(entity) {
+    for (member, value) in own_members(entity).filter(|(member, _)| member != GRANTS) {
         let Value::Array(items) = value else {
             parts.insert(member, value);
             continue;
@@ -57,13 +65,37 @@ pub fn parts(entity: &Value) -> Parts {
             parts.insert(name, if item.is_object() { own_members(&item).collect() } else { item });
         }
     }
+    for grant in entity[GRANTS].as_array().into_iter().flatten() {
+        for (start, member) in LINKS {
+            let Some(name) = grant[member].as_str() else { continue };
+            match parts.get_mut(&format!("{start}{name}")) {
+                Some(Value::Object(link)) => drop(link.insert(UNTIL.into(), grant[UNTIL].clone())),
+                Some(group) => *group = json!({ UNTIL: grant[UNTIL] }),
+                None => {}
+            }
+        }
+    }
     parts
+}
+
+/// Returns the end of a part that is a grant.
+pub fn end(value: &Value) -> Option<Timestamp> {
+    model::time::parse_instant(value.get(UNTIL)?.as_str()?).ok()
 }
 
 /// The inverse of [`parts`], without the derived members and the empty lists.
 pub fn join(parts: Parts) -> Value {
     let mut entity = Map::new();
-    for (name, value) in parts {
+    let mut grants = Vec::new();
+    for (name, mut value) in parts {
+        for (start, member) in LINKS {
+            let Some(target) = name.strip_prefix(start) else { continue };
+            let until = value.as_object_mut().and_then(|link| link.remove(UNTIL));
+            grants.extend(until.map(|until| json!({ member: target, UNTIL: until })));
+            if start == GROUPS {
+                value = target.into();
+            }
+        }
         let Some((member, _)) = name.split_once('/') else {
             entity.insert(name, value);
             continue;
@@ -71,6 +103,9 @@ pub fn join(parts: Parts) -> Value {
         if let Value::Array(items) = entity.entry(member).or_insert(Value::Array(Vec::new())) {
             items.push(value);
         }
+    }
+    if !grants.is_empty() {
+        entity.insert(GRANTS.to_owned(), grants.into());
     }
     Value::Object(entity)
 }

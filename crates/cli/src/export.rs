@@ -56,7 +56,6 @@ pub(crate) struct Export {
     pub(crate) has_conflicts: bool,
     /// The entities with an open conflict.
     pub(crate) contested_ids: Vec<String>,
-    has_grants: bool,
 }
 
 impl From<Common> for Arguments {
@@ -72,12 +71,6 @@ pub(crate) async fn run<'a>(
 ) -> Result<Exit, Error> {
     let export = Source { common, environment, archive }.export(at, output).await?;
     output.result(&format!("{:#}\n", export.json))?;
-    if export.has_grants {
-        output.progress(
-            "the export omits grants, because its format has no place for their ends; see `writ \
-             grant list`\n",
-        )?;
-    }
     if export.has_conflicts {
         output.progress(
             "the account has open conflicts, and the export shows only one side of each, which may \
@@ -152,7 +145,6 @@ impl Export {
         Ok(Self {
             has_conflicts: pages.iter().any(|page| page.has_conflicts),
             contested_ids: pages.iter().flat_map(|page| page.contested_ids.clone()).collect(),
-            has_grants: pages.iter().any(|page| page.has_grants),
             ..Self::of_json(pages.iter().map(parse).collect::<Result<_, _>>()?)
         })
     }
@@ -165,12 +157,7 @@ impl Export {
                 lists.entry(list).or_default().push(entity.clone());
             }
         }
-        Self {
-            json: json!(lists),
-            has_conflicts: false,
-            contested_ids: Vec::new(),
-            has_grants: false,
-        }
+        Self { json: json!(lists), has_conflicts: false, contested_ids: Vec::new() }
     }
 }
 

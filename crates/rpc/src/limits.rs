@@ -55,6 +55,7 @@ const LISTS: &[(&str, &str, usize, &str)] = &[
     ("ImportEntitiesRequest", "entities", IMPORT_ENTITIES_MAX, "entities"),
     ("ImportedEntity", "documents tags", 1000, "items"),
     ("ImportedEntity", "attached_policy_arns group_names planned withheld_arns", 5000, "items"),
+    ("ImportedEntity", "granted_groups granted_policies", 5000, "grants"),
     ("Profile", "services regions accounts", 10_000, "items"),
 ];
 

@@ -66,4 +66,4 @@ def test_a_proof_covers_the_help_desk_and_names_its_assumptions(site, tmp_path):
         )
         done = site.servers.writ("policy", "test", tmp_path / "tests.toml")
         assert done.returncode == status, done.stdout + done.stderr
-    assert "no grant is active" in done.stderr and "password policy" in done.stderr
+    assert "password policy" in done.stderr

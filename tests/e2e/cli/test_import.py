@@ -28,6 +28,7 @@ from support.dumps import (
     dump,
     entity,
     generate,
+    grant,
     policy,
     policy_lines,
     trust,
@@ -266,6 +267,55 @@ def test_a_principal_is_left_out_if_any_restriction_on_it_is(account):
     planned = account.load(content, "--dry-run", failures=failures)
     assert account.load(content, failures=failures) == planned
     assert by_arn(account.export(), account.id).keys() == {arn("user/fine"), stale["Arn"]}
+
+
+def test_an_import_keeps_the_end_of_a_grant_and_gives_none_that_has_ended(account):
+    shop = policy("shop", v1=document("shop:*"))
+
+    def content(seconds, name="team"):
+        grants = [grant(seconds, GroupName=name), grant(seconds, PolicyArn=shop["Arn"])]
+        user = entity("user/ada", None, [shop], GroupList=["team"], WritGrants=grants)
+        return dump(shop, entity("group/team", document("s3:*")), user)
+
+    def ends(export):
+        return [it["Until"] for it in export["UserDetailList"][0].get("WritGrants", [])]
+
+    def access():
+        return [account.allows("user/ada", action) for action in ("s3:Get", "shop:Get")]
+
+    account.load(content(3600, "taem"), failures={"ada": "`taem`"})
+    account.load(content(400 * 86400), failures={"ada": "366 days"})
+    account.load(content(-1))
+    assert access() == [False, False]
+    for seconds in 3600, 7200, 1800:
+        wanted = content(seconds)
+        account.load(wanted, failures={"ada": "--update"})
+        account.load(wanted, "--update")
+        assert (ends(account.export()), access()) == (ends(wanted), [True, True])
+        account.load(account.export())
+    account.load(content(-1), "--update")
+    assert (ends(account.export()), access()) == ([], [False, False])
+
+
+def test_an_imported_grant_needs_the_permissions_of_writ_grant(account):
+    def content(*seconds):
+        grants = [grant(it, GroupName="team") for it in seconds]
+        return dump(entity("user/ada", GroupList=["team"], WritGrants=grants))
+
+    account.load(dump(entity("group/team"), entity("user/ada")))
+    hour = {"NumericLessThanEquals": {"writ:GrantDurationSeconds": 3600}}
+    lead = account.as_user(
+        "lead",
+        {"Action": ["writ:*", "iam:Get*", "iam:PutUserPolicy", "iam:DeleteUserPolicy"]},
+        {"Action": "iam:AddUserToGroup", "Condition": hour},
+    )
+
+    def refusal(*seconds):
+        return lead.writ("import", lead.save(content(*seconds)), "--update").stderr
+
+    assert "iam:AddUserToGroup" in refusal() and "iam:AddUserToGroup" in refusal(7200)
+    lead.load(content(3000), "--update")
+    assert "iam:RemoveUserFromGroup" in refusal(600)
 
 
 def test_a_restriction_on_a_groups_id_or_on_a_part_of_an_id_fails_its_entity(account):

@@ -56,6 +56,38 @@ def never(writ):
     return run
 
 
+@pytest.mark.parametrize(
+    ("own", "of_group", "seconds", "failure"),
+    [
+        ("sqs:*", "Allow", 3600, "is allowed"),
+        ("sqs:*", "Allow", -1, None),
+        ("iam:*", "Deny", 3600, "after a grant ends at"),
+    ],
+)
+def test_a_proof_covers_the_time_before_and_after_a_grants_end(
+    writ, own, of_group, seconds, failure
+):
+    grants = [dumps.grant(seconds, GroupName="team")]
+    export = dumps.dump(
+        dumps.entity("group/team", dumps.document("iam:*", of_group)),
+        dumps.entity("user/ada", dumps.document(own), GroupList=["team"], WritGrants=grants),
+    )
+    later = dumps.grant(7200)["Until"]
+    claims = f"""
+        account = "export"
+        principal = "ada"
+        [[never]]
+        action = "iam:*"
+        [[test]]
+        action = "iam:ListUsers"
+        context = {{ "aws:CurrentTime" = "{later}" }}
+        expect = "{"allow" if own == "iam:*" else "deny"}"
+    """
+    done = writ("test claims", claims=claims, export=json.dumps(export))
+    assert (done.returncode == 0) == (failure is None), done.stdout + done.stderr
+    assert (failure or "") in done.stdout and "expected" not in done.stdout, done.stdout
+
+
 def test_naming_a_principal_is_wider_unless_another_account_owns_the_role(writ):
     old, new = (policy(trusts({"AWS": dumps.arn(one)})) for one in ("root", "user/ada"))
     assert writ("diff old new", old=old, new=new).returncode == WIDER

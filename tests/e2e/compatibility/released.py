@@ -1,9 +1,11 @@
 """Code shared by the compatibility tests and the script that records a release."""
 
 import contextlib
+import copy
 import datetime
 import json
 import subprocess
+import time
 import tomllib
 from collections.abc import Iterator, Sequence
 from pathlib import Path
@@ -96,6 +98,23 @@ def answer(client, call: str, parameters: dict) -> dict:
     reply = getattr(client, call)(**parameters)
     del reply["ResponseMetadata"]
     return json.loads(json.dumps(reply, default=datetime.datetime.timestamp))
+
+
+def reads(expected: dict) -> list:
+    """The recorded reads. The account's details gain each recorded grant that is still active,
+    because the releases up to level 5 omitted those."""
+    commands = expected.get("moments", {}).get("soon", {}).get("commands", [])
+    grants = [it for words, found in commands if words[:2] == ["grant", "list"] for it in found]
+    recorded = copy.deepcopy(expected["reads"])
+    users = {it["Arn"]: it for *_, reply in recorded for it in reply.get("UserDetailList", ())}
+    for grant in (it for it in grants if it["ends_ms"] > time.time() * 1000):
+        user, arn = users[grant["holder"]], grant["access"]
+        name = arn.rpartition("/")[2]
+        if ":group/" in arn:
+            user["GroupList"].append(name)
+        else:
+            user["AttachedManagedPolicies"].append({"PolicyName": name, "PolicyArn": arn})
+    return recorded
 
 
 def answer_as_recorded(client, call: str, parameters: dict, recorded: dict) -> dict:

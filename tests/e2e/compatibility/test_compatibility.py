@@ -42,7 +42,7 @@ ADDED_MEMBERS = {"get_open_id_connect_provider": {"Tags": []}}
 def test_reads_of_released_data_return_the_recorded_answers(upgraded, expected):
     for number in upgraded.numbers():
         iam = upgraded.iam(number)
-        for call, parameters, recorded in expected["reads"]:
+        for call, parameters, recorded in released.reads(expected):
             current = {**ADDED_MEMBERS.get(call, {}), **recorded}
             answer = released.answer_as_recorded(iam, call, parameters, recorded)
             assert answer == current, (number, call)

@@ -18,7 +18,7 @@ RELEASES = [release for release in released.RELEASES if released.sources(release
 def test_the_backup_returns_the_recorded_answers(restored, expected):
     for cluster in restored:
         iam = cluster.iam(1)
-        for call, parameters, recorded in expected["reads"]:
+        for call, parameters, recorded in released.reads(expected):
             answer = released.answer_as_recorded(iam, call, parameters, recorded)
             assert answer == recorded, (cluster.directory.name, call)
 

@@ -129,9 +129,7 @@ def test_a_policy_permits_short_grants_only_and_passes_the_linter(cluster, iam, 
     assert listed(cluster, "lead")[0]["granted_by"].endswith("user/lead")
 
 
-def test_only_a_directory_or_a_file_that_lists_it_makes_a_grant_permanent(
-    cluster, iam, api_key, tmp_path
-):
+def test_no_repeated_call_and_no_import_makes_a_grant_permanent(cluster, iam, api_key, tmp_path):
     iam.create_user(UserName="cy")
     group = iam.create_group(GroupName="synced")["Group"]["GroupId"]
     succeeds(grant(cluster, "--user", "cy", "--group", "synced", "--for", "1h"))
@@ -146,26 +144,32 @@ def test_only_a_directory_or_a_file_that_lists_it_makes_a_grant_permanent(
     assert not read.get("members")
     assert requests.put(url, json=read | {"members": []}, headers=headers, timeout=60).ok
 
-    exported = cluster.writ("export")
-    assert "omits grants" in exported.stderr
-    [cy] = [it for it in json.loads(succeeds(exported))["UserDetailList"] if it["UserName"] == "cy"]
-    assert cy["GroupList"] == cy["AttachedManagedPolicies"] == []
-    (tmp_path / "dump.json").write_text(exported.stdout)
-    succeeds(cluster.writ("import", tmp_path / "dump.json", "--update"))
+    exported = json.loads(succeeds(cluster.writ("export")))
+    [cy] = [it for it in exported["UserDetailList"] if it["UserName"] == "cy"]
+    users = iam.get_account_authorization_details(Filter=["User"])["UserDetailList"]
+    [without_ends] = [it for it in users if it["UserName"] == "cy"]
+    for user in cy, without_ends:
+        assert user["GroupList"] == ["synced"]
+        assert [it["PolicyArn"] for it in user["AttachedManagedPolicies"]] == [ADMINISTRATOR]
+        (tmp_path / "dump.json").write_text(json.dumps({"UserDetailList": [user]}, default=str))
+        for flags in [], ["--update"]:
+            succeeds(cluster.writ("import", tmp_path / "dump.json", *flags))
+            assert listed(cluster, "cy") == before
+
+    deny = allow("s3:*").replace("Allow", "Deny")
+    iam.put_group_policy(GroupName="synced", PolicyName="p", PolicyDocument=deny)
+    fails(cluster.writ("import", tmp_path / "dump.json", "--update"), "a grant that may deny")
     assert listed(cluster, "cy") == before
 
-    cy["GroupList"] = ["synced"]
-    cy["AttachedManagedPolicies"] = [
-        {"PolicyName": "AdministratorAccess", "PolicyArn": ADMINISTRATOR}
-    ]
-    (tmp_path / "dump.json").write_text(json.dumps({"UserDetailList": [cy]}))
-    assert cluster.writ("import", tmp_path / "dump.json").returncode == 1
-    assert listed(cluster, "cy") == before
-    imported = cluster.writ("import", tmp_path / "dump.json", "--update")
-    assert "makes a grant among its groups permanent" in succeeds(imported) + imported.stderr
-    cluster.wait()
-    assert listed(cluster, "cy") == []
-    assert iam.list_attached_user_policies(UserName="cy")["AttachedPolicies"]
+
+def test_a_proof_on_an_export_sees_an_active_grant(cluster, iam, tmp_path):
+    iam.create_user(UserName="eli")
+    succeeds(grant(cluster, "--user", "eli", "--policy", ADMINISTRATOR, "--for", "366d"))
+    (tmp_path / "export.json").write_text(succeeds(cluster.writ("export")))
+    claims = tmp_path / "claims.toml"
+    claims.write_text('account = "export.json"\n[[never]]\nprincipal = "eli"\naction = "iam:*"')
+    done = cluster.writ("policy", "test", claims)
+    assert done.returncode == 1 and "AdministratorAccess" in done.stdout, done.stdout + done.stderr
 
 
 def test_cut_off_nodes_enforce_the_end_and_the_leader_removes_the_grant(cluster, iam, api_key):

@@ -55,6 +55,32 @@ def trusting(principal):
     return json.dumps({"Version": "2012-10-17", "Statement": [statement]})
 
 
+def test_an_undoing_reverts_grants_with_their_ends(incident):
+    def grants(*flags):
+        users = json.loads(succeeds(incident.servers.writ("export", *flags)))["UserDetailList"]
+        return [it.get("WritGrants") for it in users if it["UserName"] == "ada"]
+
+    def grant(group, *words):
+        incident.node.writ("grant", *words, "--user", "ada", "--group", group)
+
+    for group in "ended", "extended", "permanent", "new":
+        incident.root.create_group(GroupName=group)
+        if group != "new":
+            grant(group, "--for", "1h")
+    before, incident.began = grants(), moment()
+    assert len(before[0]) == 3
+    grant("ended", "end")
+    grant("extended", "extend", "--for", "9h")
+    grant("permanent", "end")
+    incident.root.add_user_to_group(UserName="ada", GroupName="permanent")
+    grant("new", "--for", "1h")
+    assert grants("--at", incident.began) == before != grants()
+    assert "not undone" not in incident.undo()
+    incident.node.writ("import", "--update", incident.file)
+    assert grants() == before
+    assert sorted(incident.groups()) == ["ended", "extended", "permanent", "staff"]
+
+
 def test_an_undoing_keeps_the_changes_of_others_and_brings_back_no_credential(servers, tmp_path):
     node = Archive(servers).found()
     root = node.iam()

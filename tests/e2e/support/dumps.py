@@ -3,6 +3,7 @@
 All documents are made up, including those under the names of AWS managed policies.
 """
 
+import datetime
 import json
 import random
 from collections.abc import Sequence
@@ -62,6 +63,12 @@ def entity(
     if kind == "role":
         made["AssumeRolePolicyDocument"] = trust(Service="ec2.amazonaws.com")
     return made | more
+
+
+def grant(seconds: float, **target: str) -> Json:
+    """Returns an item of `WritGrants` that ends in so many seconds."""
+    end = datetime.datetime.now(datetime.UTC) + datetime.timedelta(seconds=seconds)
+    return target | {"Until": end.isoformat(timespec="milliseconds").replace("+00:00", "Z")}
 
 
 def dump(*entities: Json) -> Json:

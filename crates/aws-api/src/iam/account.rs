@@ -10,8 +10,8 @@ use std::str::FromStr;
 use identity::{
     Command, Listing, Query,
     iam::account::{
-        Alias, DetailKind, Details, GetDetails, GetSummary, GroupDetail, ListAliases, Policies,
-        PolicyDetail, RoleDetail, SetTokenVersion, Summary, UserDetail,
+        Alias, DetailKind, Details, GetDetails, GetSummary, Granted, GroupDetail, ListAliases,
+        Policies, PolicyDetail, RoleDetail, SetTokenVersion, Summary, UserDetail,
     },
 };
 use model::{AccountAlias, Constraint};
@@ -36,7 +36,7 @@ pub(crate) const ACTIONS: &[Action] = &[
         Ok(Call::Query(Query::GetAccountSummary(GetSummary)))
     }),
     Action::new("GetAccountAuthorizationDetails", details)
-        .but("It omits [grants](../administer/grants.md#other-calls-keep-the-end)"),
+        .but("The extra member `WritGrants` has the ends of [grants](../administer/grants.md#exports-and-imports)"),
     Action::new("SetSecurityTokenServicePreferences", |mut params| {
         let version = params.required("GlobalEndpointTokenVersion");
         params.finish()?;
@@ -140,12 +140,22 @@ fn write_policy(xml: &mut Xml, PolicyDetail { policy, versions }: &PolicyDetail)
     xml.list("PolicyVersionList", versions, policy::write_whole_version);
 }
 
-fn write_inline(xml: &mut Xml, list: &'static str, Policies { inline, attached: _ }: &Policies) {
+fn write_inline(xml: &mut Xml, list: &'static str, Policies { inline, .. }: &Policies) {
     xml.list(list, inline, |xml, (name, document)| inline::write_one(xml, name, document));
 }
 
-fn write_attached(xml: &mut Xml, Policies { inline: _, attached }: &Policies) {
+fn write_attached(xml: &mut Xml, Policies { inline: _, attached, grants }: &Policies) {
     xml.list("AttachedManagedPolicies", attached, attachment::write);
+    // The ends are in the reply that lists the links, so no export has a grant without its end.
+    if !grants.is_empty() {
+        xml.list("WritGrants", grants, |xml, (granted, end)| {
+            match granted {
+                Granted::Group(name) => xml.text("GroupName", name),
+                Granted::Policy(arn) => xml.text("PolicyArn", arn),
+            }
+            xml.text("Until", model::time::precise(*end));
+        });
+    }
 }
 
 #[cfg(test)]
@@ -240,6 +250,7 @@ mod tests {
                 arn: "arn:aws:iam::123456789012:policy/read".to_owned(),
                 name: "read".to_owned(),
             }],
+            grants: Vec::new(),
         };
         let user = User {
             id: "AIDAQ3EGRIM6LD2W5YX7A".parse().unwrap(),

@@ -182,7 +182,12 @@ impl<'a> Names<'a> {
             if part == TRUST {
                 self.rename(&mut value);
             }
-            group.map_or((part, value), |name| (format!("{GROUPS}{name}"), name.as_str().into()))
+            match group {
+                // The value of a grant has only its end.
+                Some(name) if value.is_object() => (format!("{GROUPS}{name}"), value),
+                Some(name) => (format!("{GROUPS}{name}"), name.as_str().into()),
+                None => (part, value),
+            }
         };
         parts.into_iter().map(follow).collect()
     }

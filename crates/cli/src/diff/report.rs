@@ -1,5 +1,6 @@
 //! Prints the differences of `writ diff`.
 
+use cli_common::dump::UNTIL;
 use model::{Timestamp, time::precise};
 use serde_json::{Value, json};
 use wire::v1::PartAuthor;
@@ -35,6 +36,8 @@ pub(super) fn to_text(entities: &[Entity<'_>]) -> String {
             for (sign, value) in ['-', '+'].into_iter().zip(values) {
                 if let Some(content) = value.and_then(|value| content(part, value)) {
                     line(&mut text, format_args!("    {sign} {content}"));
+                } else if let Some(end) = value.and_then(|value| value.get(UNTIL)?.as_str()) {
+                    line(&mut text, format_args!("    {sign} until {end}"));
                 }
             }
         }

@@ -2,17 +2,18 @@
 //!
 //! **Invariants.** The file has each entity as it is now, with only the listed parts as they were.
 //! So it keeps every other change, such as a later revocation. It creates and enables no entity,
-//! settles no conflict, and links no entity to the new holder of a name.
+//! settles no conflict, and links no entity to the new holder of a name. Each grant keeps an end.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
     fs::File,
     io::Write as _,
     path::Path,
+    time::{SystemTime, UNIX_EPOCH},
 };
 
-use cli_common::dump::{self, LISTS, Parts};
-use model::fold;
+use cli_common::dump::{self, LISTS, Parts, UNTIL};
+use model::{Timestamp, fold};
 use serde_json::{Value, json};
 use tonic::Status;
 use wire::v1::PartAuthor;
@@ -110,8 +111,13 @@ impl<'a> Undoing<'a> {
                 note(part, "another author changed it too, or repeated such a call");
             } else if let Some(reason) = self.obstacle(part, before.get(part)) {
                 note(part, reason);
+            } else if let Some(reason) = grant_obstacle(before.get(part), after.get(part)) {
+                note(part, reason);
             } else if let Some(value) = before.get(part) {
                 parts.insert(part.clone(), value.clone());
+            } else if let Some(end) = parts.get_mut(part).and_then(|grant| grant.get_mut(UNTIL)) {
+                // An import leaves a grant that the file omits, and removes one that has ended.
+                *end = Timestamp::from_ms(0).to_string().into();
             } else {
                 parts.remove(part);
             }
@@ -155,6 +161,21 @@ impl<'a> Undoing<'a> {
     }
 }
 
+fn grant_obstacle(before: Option<&Value>, after: Option<&Value>) -> Option<&'static str> {
+    match (before?, after) {
+        (before, None) if has_ended(before) => Some("the grant has ended"),
+        (before, Some(after)) if dump::end(before).is_none() && dump::end(after).is_some() => {
+            Some("it is a grant now; end that, and add it again")
+        }
+        _ => None,
+    }
+}
+
+fn has_ended(value: &Value) -> bool {
+    let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+    dump::end(value).is_some_and(|end| u128::from(end.ms()) <= now.as_millis())
+}
+
 /// Returns the content of a file that `writ diff --undo` has written.
 pub(crate) fn recognize(text: &str) -> Option<Value> {
     let file: Value = text.contains(REPLACES).then(|| serde_json::from_str(text).ok())??;
@@ -167,9 +188,15 @@ pub(crate) fn verify(file: &Value, present: &Export) -> Result<String, Error> {
     let by_id: BTreeMap<_, _> = by_id.collect();
     let mut entities = changes::between(&file[REPLACES], file, &[]);
     entities.retain(|entity| entity.after.is_some());
-    for Entity { arn, ids, before, after, .. } in &entities {
+    for Entity { arn, ids, before, after, changes, .. } in &mut entities {
+        // No export lists a grant that has ended.
+        before.iter_mut().chain(&mut *after).for_each(|side| side.retain(|_, it| !has_ended(it)));
+        let (before, after) = (&*before, &*after);
+        let is_listed = |part: &String| before.iter().chain(after).any(|it| it.contains_key(part));
+        changes.retain(|part, _| part.is_empty() || is_listed(part));
         let id = ids.first().copied().unwrap_or_default();
-        let now = by_id.get(id).map(|entity| dump::parts(entity)).unwrap_or_default();
+        let mut now = by_id.get(id).map(|entity| dump::parts(entity)).unwrap_or_default();
+        now.retain(|_, it| !has_ended(it));
         let sides = || before.iter().chain(after);
         let is_known = |part: &String| {
             part.ends_with(HOLD) || sides().any(|side| side.get(part) == now.get(part))

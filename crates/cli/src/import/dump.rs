@@ -12,7 +12,7 @@ use serde::{
     de::{Error as _, Unexpected},
 };
 use serde_json::value::RawValue;
-use wire::v1::{ImportedEntity, NamedText};
+use wire::v1::{ImportedEntity, ImportedGrant, NamedText};
 
 use super::item::{Item, Key, Kind};
 use crate::text_file::line_at;
@@ -63,6 +63,16 @@ struct Owner {
     description: Option<String>,
     max_session_duration: Option<i64>,
     writ_disabled: Option<bool>,
+    writ_grants: List<Grant>,
+}
+
+/// The end of one of an entity's groups or attached policies.
+#[derive(Deserialize)]
+#[serde(rename_all = "PascalCase", expecting = "an object")]
+struct Grant {
+    group_name: Option<String>,
+    policy_arn: Option<String>,
+    until: String,
 }
 
 #[derive(Deserialize)]
@@ -262,7 +272,7 @@ impl Owner {
         let front = front.rsplit_once(':').map_or(front, |(front, _)| front);
         let path = self.path.as_deref().unwrap_or_else(|| resource.trim_end_matches(|c| c != '/'));
         let is_valid = path.starts_with('/') && path.ends_with('/') && !self.name.contains('/');
-        let entity = ImportedEntity {
+        let mut entity = ImportedEntity {
             arn: format!("{front}:{}{path}{}", kind.arn_word(), self.name),
             documents: each(self.policy_list, |inline| NamedText {
                 name: inline.policy_name,
@@ -279,7 +289,33 @@ impl Owner {
             ..Default::default()
         };
         let fault = (!is_valid).then(|| "its ARN, path or name is malformed".to_owned());
+        let mut grants = self.writ_grants.into_iter().flatten();
+        let fault = fault.or(grants.try_for_each(|grant| grant.apply(&mut entity)).err());
         Item { unique_id: self.id, fault, ..Item::new(kind, entity) }
+    }
+}
+
+impl Grant {
+    /// Gives the end to its link. A misspelled name is an error, or that link would be permanent.
+    fn apply(self, entity: &mut ImportedEntity) -> Result<(), String> {
+        let (name, permanent, granted) = match (self.group_name, self.policy_arn) {
+            (Some(name), None) => (name, &mut entity.group_names, &mut entity.granted_groups),
+            (None, Some(arn)) => {
+                (arn, &mut entity.attached_policy_arns, &mut entity.granted_policies)
+            }
+            (None, None) | (Some(_), Some(_)) => {
+                return Err("each of its `WritGrants` needs `GroupName` or `PolicyArn`".to_owned());
+            }
+        };
+        let end = model::time::parse_instant(&self.until)
+            .map_err(|cause| format!("the end of its grant of `{name:.200}`: {cause}"))?;
+        if permanent.extract_if(.., |listed| *listed == name).count() == 0 {
+            return Err(format!(
+                "`WritGrants` has `{name:.200}` twice, or its groups and attached policies lack it"
+            ));
+        }
+        granted.push(ImportedGrant { name, ends_ms: end.ms() });
+        Ok(())
     }
 }
 

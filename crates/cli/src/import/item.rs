@@ -82,8 +82,14 @@ impl Item {
     pub(super) fn dependencies(&self) -> Vec<(Key, &String)> {
         let ImportedEntity { attached_policy_arns, boundary_arn, group_names, role_name, .. } =
             &self.entity;
-        let policies = attached_policy_arns.iter().chain(boundary_arn);
-        let groups = group_names.iter().map(|name| (Key::new(Kind::Group, name), name));
+        let [granted_policies, granted_groups] =
+            [&self.entity.granted_policies, &self.entity.granted_groups]
+                .map(|grants| grants.iter().map(|grant| &grant.name));
+        let policies = attached_policy_arns.iter().chain(granted_policies).chain(boundary_arn);
+        let groups = group_names
+            .iter()
+            .chain(granted_groups)
+            .map(|name| (Key::new(Kind::Group, name), name));
         let role = role_name.iter().map(|name| (Key::new(Kind::Role, name), name));
         policies.map(|arn| (Key::of_policy(arn), arn)).chain(groups).chain(role).collect()
     }

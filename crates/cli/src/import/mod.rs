@@ -263,6 +263,7 @@ async fn apply(
         results = sender.import(items, dry, output).await?;
     }
     if pass.mode == ImportMode::Update {
+        check_restrictions(items, &results)?;
         held = hold::send(sender, hold::needed(items, &results), dry, output).await?;
     }
     if !pass.dry_run {
@@ -287,6 +288,22 @@ async fn apply(
         }
     }
     Ok(results)
+}
+
+/// Refuses an update that lists a grant without its end, if the grant may deny. The file may need
+/// that `Deny` for ever, to limit the access that it gives.
+fn check_restrictions(items: &[Item], plan: &[ImportResult]) -> Result<(), Error> {
+    let mut planned = items.iter().zip(plan);
+    let Some((item, name)) =
+        planned.find_map(|(item, result)| Some((item, result.ending_restrictions.first()?)))
+    else {
+        return Ok(());
+    };
+    Err(Error::Refused(tonic::Status::failed_precondition(format!(
+        "nothing was changed, because {} has {name} by a grant that may deny, and the file gives \
+         no end: use a file of `writ export`, or end the grant first",
+        item.entity.arn
+    ))))
 }
 
 fn parse_mapping(text: &str) -> Result<(String, String), &'static str> {

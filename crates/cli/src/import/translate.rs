@@ -40,6 +40,7 @@ pub(super) fn map_accounts(items: &mut [Item], map: &BTreeMap<String, String>, t
         let entity = &mut item.entity;
         let texts = entity.documents.iter_mut().chain(&mut entity.tags).map(|one| &mut one.text);
         let arns = entity.attached_policy_arns.iter_mut().chain(&mut entity.boundary_arn);
+        let arns = arns.chain(entity.granted_policies.iter_mut().map(|grant| &mut grant.name));
         for text in texts.chain(arns).chain([&mut entity.arn, &mut entity.trust_policy]) {
             for start in account_positions(text) {
                 let range = start..start + ACCOUNT_DIGITS;

@@ -4,16 +4,17 @@
 //! verdicts are those of a node that imported the same file. Nothing leaves the process.
 
 use std::{
-    cell::{OnceCell, RefCell},
+    cell::{LazyCell, OnceCell, RefCell},
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
 };
 
-use crdt::{Dot, Hlc, NodeId};
+use crdt::{Dot, Hlc, NodeId, Write};
 use model::{AccountId, Arn, Entropy, Timestamp, UniqueIdKind};
 use policy::{
-    Explanation, Layers, Source,
+    Effect, Explanation, Layers, Source,
     analysis::{Analyzer, Assumption, Requests},
+    facts,
 };
 use sha2::{Digest as _, Sha256};
 use wire::{
@@ -35,9 +36,11 @@ use crate::{
         privileged::{self, derived},
         question::Question,
     },
+    iam::timed::Link,
     import::{ImportEntity, import},
     quotas::Quotas,
-    state::entity::Entity,
+    state::{Writes, entity::Entity},
+    undelete::may_have,
 };
 
 /// The account.
@@ -75,10 +78,47 @@ impl Sandbox {
         for entity in entities.iter().chain(roles) {
             sandbox.import(entity).map_err(|cause| format!("{}: {cause}", entity.arn))?;
         }
-        let read = |id| Subject::read(&sandbox.identity, Entity { account, id }, now);
-        let roles =
-            sandbox.identity.index().heads(account, UniqueIdKind::Role).filter_map(read).collect();
-        Ok(Self { roles, ..sandbox })
+        Ok(sandbox.with_roles())
+    }
+
+    /// Returns the next time at which the end of a grant may give more access, and the account as
+    /// it is then. Every other end only takes access away.
+    pub fn after_next_grant(&self) -> Option<(Timestamp, Self)> {
+        let Self { identity, account, .. } = self;
+        let is_derived = |key: &str| facts::is_of_groups(key) || key == privileged::KEY;
+        let reads_derived = LazyCell::new(|| {
+            self.principals().iter().filter_map(|arn| self.subject(arn)).any(|subject| {
+                let statements = documents(&subject.layers).flat_map(|it| it.statements());
+                statements.flat_map(|it| it.read_keys()).any(is_derived)
+            })
+        });
+        let may_lift = |link: &Link| {
+            may_have(identity, (*account, link.target), Effect::Deny) || *reads_derived
+        };
+        let (end, _) = identity.index().grant_ends(self.now).find(|(_, link)| may_lift(link))?;
+        Some((end, self.at(end)?))
+    }
+
+    /// Returns the account without the grants that end by a time, unless it has no such grant.
+    fn at(&self, now: Timestamp) -> Option<Self> {
+        let Self { identity, accounts, account, hlc, .. } = self;
+        let due = identity.index().grant_ends(self.now).take_while(|(end, _)| *end <= now);
+        let ended = Vec::from_iter(due.map(|(_, link)| link));
+        ended.first()?;
+        let mut writes = Writes::new(*account);
+        ended.into_iter().for_each(|link| link.remove(&mut writes));
+        let (identity, accounts) = (identity.clone(), accounts.clone());
+        let (account, hlc, (roles, privileges)) = (*account, *hlc, Default::default());
+        let mut later = Self { identity, accounts, account, now, hlc, roles, privileges };
+        later.apply("ExpireGrant", writes.finish()).expect("the transaction follows all others");
+        Some(later.with_roles())
+    }
+
+    fn with_roles(self) -> Self {
+        let Self { identity, account, now, .. } = &self;
+        let read = |id| Subject::read(identity, Entity { account: *account, id }, *now);
+        let roles = identity.index().heads(*account, UniqueIdKind::Role).filter_map(read).collect();
+        Self { roles, ..self }
     }
 
     /// Returns the ARN of each user and role.
@@ -90,6 +130,9 @@ impl Sandbox {
 
     /// Decides a check as a node does. Returns `None` if the ARN names no principal.
     pub fn explain(&self, principal: &Arn, question: &Question<'_>) -> Option<Explanation> {
+        if let Some(later) = self.at(question.now) {
+            return later.explain(principal, question);
+        }
         let interner = RefCell::default();
         let profile = Profile::new(&self.identity, &self.accounts, principal.as_str(), || {
             interner.borrow_mut()
@@ -174,9 +217,14 @@ impl Sandbox {
         if result.outcome() == ImportOutcome::Failed {
             return Err(result.reason);
         }
+        self.apply("ImportEntity", writes)
+    }
+
+    fn apply(&mut self, action: &str, writes: Vec<Write>) -> Result<(), String> {
+        let caller = caller_of(self.account, Principal::Root);
         let (deps, node) = (self.identity.state().vector().clone(), NodeId(1));
         self.hlc = self.hlc.tick(self.now.ms());
-        let meta = Arc::new(Meta::new(self.hlc, caller.author(), "ImportEntity"));
+        let meta = Arc::new(Meta::new(self.hlc, caller.author(), action));
         let transaction =
             Transaction { dot: Dot::new(node, deps.get(&node) + 1), deps, meta, writes };
         self.identity.apply(&transaction).map(drop).map_err(|error| error.to_string())

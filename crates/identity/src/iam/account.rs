@@ -12,7 +12,7 @@ use model::{AccountAlias, AccountId, Constraint, GroupName, Timestamp, UniqueId,
 use wire::v1;
 
 use crate::{
-    ControlChange, Ctx, Error, Identity, Listing, Outcome, Page, Quota, Reply,
+    ControlChange, Ctx, Error, Identity, Listing, Outcome, Page, Quota, Read, Reply,
     authz::{authorize::demand, effective::PolicyRef},
     credentials::{login_profile, mfa_device, signing_certificate},
     iam::{
@@ -23,13 +23,13 @@ use crate::{
         policy as managed,
         policy::{Policy, PolicyVersion, Scope},
         role::{self, Role},
-        timed,
+        timed::{self, Link},
         user::{self, User},
     },
     state::{
         Writes,
         entity::Entity,
-        field::{POLICY_VERSION, TOKEN_VERSION},
+        field::{self, POLICY_VERSION, TOKEN_VERSION},
     },
 };
 
@@ -130,6 +130,17 @@ pub struct Policies {
     pub inline: Vec<(String, String)>,
     /// The managed ones.
     pub attached: Vec<AttachedPolicy>,
+    /// The end of each attachment, and of each of a user's memberships, that is a grant.
+    pub grants: Vec<(Granted, Timestamp)>,
+}
+
+/// The target of a grant.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Granted {
+    /// A group, by name.
+    Group(GroupName),
+    /// A managed policy, by ARN.
+    Policy(String),
 }
 
 /// A user with everything that decides on its access.
@@ -299,11 +310,29 @@ pub(crate) fn summary(
     ]))
 }
 
-fn policies(identity: &Identity, owner: Entity) -> Policies {
+fn policies(identity: &Identity, owner: Entity, now: Timestamp) -> Policies {
     let inline = inline::all(identity, owner).into_iter().map(|(_, policy)| policy).collect();
-    let attached = attachment::all(identity, owner, timed::may_be_permanent);
+    let attached = attachment::all(identity, owner, |edge| !timed::has_ended(edge, now));
     let attached = attached.into_iter().map(|(_, (_, policy))| policy).collect();
-    Policies { inline, attached }
+    Policies { inline, attached, grants: grants(identity, owner, now) }
+}
+
+fn grants(identity: &Identity, holder: Entity, now: Timestamp) -> Vec<(Granted, Timestamp)> {
+    let links = field::tenures().flat_map(|link| identity.read_all(link, holder));
+    let grant = |(id, edge): (Box<str>, Read<v1::Tenure>)| {
+        let end = timed::first_to_end(&edge).filter(|_| !timed::has_ended(&edge, now))?;
+        let link = Link { holder, target: id.parse().ok()? };
+        let target = Entity { id: link.target, ..holder };
+        let granted = if link.is_membership() {
+            Granted::Group(identity.may_exist(target).then(|| identity.face(target).typed_name())?)
+        } else {
+            Granted::Policy(PolicyRef::of(target).arn(identity))
+        };
+        Some((granted, Timestamp::from_ms(end.ends_ms)))
+    };
+    let mut grants = Vec::from_iter(links.filter_map(grant));
+    grants.sort();
+    grants
 }
 
 /// One entity of the account.
@@ -312,7 +341,7 @@ enum Detailed {
     Policy(PolicyRef),
 }
 
-/// Omits grants: the reply is the input of `writ import`, and has no place for an end.
+/// Lists each active grant with its end, which `writ import` keeps.
 pub(crate) fn details(
     identity: &Identity,
     ctx: &Ctx<'_>,
@@ -402,10 +431,11 @@ fn add(
 }
 
 fn add_entity(identity: &Identity, now: Timestamp, details: &mut Details, entity: Entity) {
-    let policies = policies(identity, entity);
+    let policies = policies(identity, entity, now);
     match entity.id.kind() {
         Some(UniqueIdKind::User) => {
-            let groups = group::permanent_groups(identity, entity);
+            let is_listed = |it: &Entity| !group::link(entity, *it).has_ended(identity, now);
+            let groups = group::groups(identity, entity).into_iter().filter(is_listed);
             let groups = groups.map(|group| identity.face(group).typed_name()).collect();
             let user = user::show(identity, entity);
             details.users.push(UserDetail { user, groups, policies });

@@ -5,7 +5,7 @@
 //!
 //! **Invariants.** From its end a grant allows nothing, by the clock of the deciding node. Its
 //! denies apply until a transaction removes it, so a clock that is ahead widens nothing. Only a
-//! directory, an import or the resolution of a conflict makes a grant permanent.
+//! directory or the resolution of a conflict makes a grant permanent.
 
 mod commands;
 mod link;
@@ -20,11 +20,14 @@ use thiserror::Error as ThisError;
 
 pub use self::{
     commands::{EndedGrant, ended},
-    list::{Ending, endings_between, has_any, list, next_ending},
+    list::{Ending, endings_between, list, next_ending},
 };
 pub(crate) use self::{
     commands::{create, duration_key, end, expire, extend},
-    link::{Link, Term, has_ended, is_grant, is_grant_write, may_be_lost, may_be_permanent, term},
+    link::{
+        Link, Term, first_to_end, has_ended, is_grant, is_grant_write, may_be_lost,
+        may_be_permanent, term,
+    },
     list::show,
 };
 use super::{attachment::Edge, group::Membership};

@@ -19,10 +19,7 @@ use super::{
 use crate::{
     EntityName, EntityType, Error, Quota, Read,
     authz::authorize::{Extra, demand, demand_entity, request_tags, tags_of_new},
-    iam::{
-        tag::{self, Tag},
-        timed::{Link, is_grant},
-    },
+    iam::tag::{self, Tag},
     merge::{fact::Fact, preconditions::declare, reliance},
     state::{
         Writes,
@@ -191,30 +188,6 @@ impl<'a> Edit<'a> {
     ) -> Diff {
         let stored = self.job.identity.read_all(field, self.entity).into_iter().collect();
         self.overwrite(part, field, (stored, wanted), same)
-    }
-
-    /// [`Self::replace`] for memberships or attachments. A dump has no grants. A stored grant
-    /// becomes permanent if the dump lists its group or policy, which may deny, and else stays.
-    pub(super) fn replace_links(
-        &mut self,
-        part: &'static str,
-        field: &Field<v1::Tenure>,
-        targets: Vec<UniqueId>,
-    ) -> Diff {
-        let (identity, holder) = (self.job.identity, self.entity);
-        let wanted: BTreeMap<_, _> =
-            targets.into_iter().map(|target| (target.to_string(), v1::Tenure::default())).collect();
-        let is_replaced = |(id, _): &(Box<str>, _)| {
-            let may_be_permanent = |target| Link { holder, target }.may_be_permanent(identity);
-            wanted.contains_key(&**id) || id.parse().ok().is_none_or(may_be_permanent)
-        };
-        let stored: Stored<_> =
-            identity.read_all(field, holder).into_iter().filter(is_replaced).collect();
-        if stored.iter().any(|(id, link)| wanted.contains_key(&**id) && is_grant(link)) {
-            let warning = format!("the file makes a grant among its {part} permanent");
-            self.result.warnings.push(warning);
-        }
-        self.overwrite(part, field, (stored, &wanted), v1::Tenure::eq)
     }
 
     /// [`Self::replace`] for the fields in `stored`. The others stay.

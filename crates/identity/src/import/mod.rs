@@ -8,6 +8,7 @@
 
 mod aws_policy;
 mod edit;
+mod links;
 mod owner;
 mod parts;
 mod repeated;

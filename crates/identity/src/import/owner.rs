@@ -10,7 +10,9 @@ use policy::DocumentKind;
 use wire::v1::{self, ImportOutcome};
 
 use super::{
-    Edit, Fault, Imported, Job, parse,
+    Edit, Fault, Imported, Job,
+    links::{Call, listed},
+    parse,
     parts::{condition_key, same_document},
     result,
 };
@@ -150,6 +152,8 @@ impl Edit<'_> {
             "cannot have inline policies".to_owned()
         } else if let Some(arn) = wanted.attached_policy_arns.iter().find(|arn| !is_of_aws(arn)) {
             format!("cannot have the policy {arn:.200}, only those under {LINKED}")
+        } else if !wanted.granted_policies.is_empty() {
+            "cannot have a grant".to_owned()
         } else if wanted.boundary_arn.is_some() {
             "cannot have a permissions boundary".to_owned()
         } else if wanted.max_session_seconds.is_some_and(|seconds| seconds != usual) {
@@ -212,18 +216,27 @@ impl Edit<'_> {
 
     fn policies<N: PolicyOwner>(&mut self, keys: &Extra) -> Result<(), Fault> {
         let Job { identity, wanted, .. } = self.job;
-        self.limit(N::ATTACHED_QUOTA, wanted.attached_policy_arns.len())?;
+        let all = || listed(&wanted.attached_policy_arns, &wanted.granted_policies);
+        let count = all().filter(|(_, end)| !self.job.has_passed(*end)).count();
+        self.limit(N::ATTACHED_QUOTA, count)?;
         let mut attached = Vec::new();
-        for arn in &wanted.attached_policy_arns {
-            attached.extend(self.find_policy(ATTACHED, arn)?);
+        for (arn, end) in all() {
+            let id = if self.job.has_passed(end) {
+                let arn = parse::<PolicyArn>("policy ARN", arn)?;
+                arn.may_find(identity, self.entity.account).map(|policy| policy.id())
+            } else {
+                self.find_policy(ATTACHED, arn)?
+            };
+            attached.extend(id.map(|id| (id, end)));
         }
-        let diff = self.replace_links(ATTACHED, &ATTACHMENT, attached);
-        for (verb, ids) in [("Attach", diff.put), ("Detach", diff.removed)] {
-            for policy in self.targets(&ids) {
-                let mut keys = keys.clone();
-                keys.push(condition_key("iam:PolicyARN", &PolicyRef::of(policy).arn(identity)));
-                self.demand(&format!("iam:{verb}{}Policy", N::WORD), keys)?;
-            }
+        for (call, policy, mut own) in self.replace_links(ATTACHED, &ATTACHMENT, &attached)? {
+            let verb = match call {
+                Call::Add => "Attach",
+                Call::Remove => "Detach",
+            };
+            own.extend(keys.iter().cloned());
+            own.push(condition_key("iam:PolicyARN", &PolicyRef::of(policy).arn(identity)));
+            self.demand(&format!("iam:{verb}{}Policy", N::WORD), own)?;
         }
         self.inline_policies::<N>(keys)
     }
@@ -250,24 +263,27 @@ impl Edit<'_> {
 
     fn memberships(&mut self) -> Result<(), Fault> {
         let Job { identity, wanted, .. } = self.job;
-        self.limit(Quota::GroupsPerUser, wanted.group_names.len())?;
+        let all = || listed(&wanted.group_names, &wanted.granted_groups);
+        let count = all().filter(|(_, end)| !self.job.has_passed(*end)).count();
+        self.limit(Quota::GroupsPerUser, count)?;
         let mut groups = Vec::new();
-        for name in &wanted.group_names {
+        for (name, end) in all() {
             match identity.must_find(self.entity.account, &parse::<GroupName>("group", name)?) {
+                found if self.job.has_passed(end) => groups.extend(found.map(|it| (it.id, end))),
                 Ok(group) => {
                     self.require(group.id);
-                    groups.push(group.id);
+                    groups.push((group.id, end));
                 }
                 Err(error) => self.missing("groups", name, error)?,
             }
         }
-        let diff = self.replace_links("groups", &MEMBERSHIP, groups);
-        let changes = [("iam:AddUserToGroup", diff.put), ("iam:RemoveUserFromGroup", diff.removed)];
-        for (action, ids) in changes {
-            for group in self.targets(&ids) {
-                self.demand_on(group, action, Extra::new())?;
-                group::mark_member_change(&mut self.writes, identity, group.id);
-            }
+        for (call, group, keys) in self.replace_links("groups", &MEMBERSHIP, &groups)? {
+            let action = match call {
+                Call::Add => "iam:AddUserToGroup",
+                Call::Remove => "iam:RemoveUserFromGroup",
+            };
+            self.demand_on(group, action, keys)?;
+            group::mark_member_change(&mut self.writes, identity, group.id);
         }
         Ok(())
     }

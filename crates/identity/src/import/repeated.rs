@@ -32,7 +32,7 @@ pub(super) fn repeated(
         let (sides, slot) = (identity.slot(&key), Key::from_bytes(&key).ok()?);
         let mut unstable = sides.iter().filter(|side| !doubts.is_stable(&side.dot));
         let value = unstable.find(|it| it.meta.call.author != ctx.caller.author())?.value.clone();
-        // A dump has no grants, and only the tags of users and roles.
+        // An update leaves unlisted grants, and a dump has only the tags of users and roles.
         let has_all = field::of(&key).is_bin_part()
             && !doubts.had_grant(identity.state(), &key)
             && (slot.field.tag != field::TAG.tag()

@@ -118,7 +118,7 @@ fn a_repeated_iam_call_keeps_the_end_even_if_it_raced_the_grant() {
 }
 
 #[test]
-fn a_directory_and_an_import_make_a_grant_permanent_if_they_list_it_and_else_leave_it() {
+fn a_directory_makes_a_grant_permanent_if_it_lists_it_and_an_import_never_does() {
     let history = setup("root GrantMembership oncall ada 100\nroot GrantUserAttachment ada P 100");
     let ada = history.find(0, ACCOUNT.parse().unwrap(), UniqueIdKind::User, "ada");
     let update = |change| {
@@ -137,8 +137,8 @@ fn a_directory_and_an_import_make_a_grant_permanent_if_they_list_it_and_else_lea
         (update(GroupChange { add: [ada].into(), ..GroupChange::default() }), 1),
         (update(GroupChange { replace_with: Some([ada].into()), ..GroupChange::default() }), 1),
         (update(GroupChange { replace_with: Some([].into()), ..GroupChange::default() }), 2),
-        (import(&["oncall"], Vec::new()), 1),
-        (import(&[], vec![format!("arn:aws:iam::{ACCOUNT}:policy/P")]), 1),
+        (import(&["oncall"], Vec::new()), 2),
+        (import(&[], vec![format!("arn:aws:iam::{ACCOUNT}:policy/P")]), 2),
         (import(&[], Vec::new()), 2),
     ] {
         let mut history = history.clone();
@@ -150,17 +150,16 @@ fn a_directory_and_an_import_make_a_grant_permanent_if_they_list_it_and_else_lea
 }
 
 #[test]
-fn the_account_details_omit_grants_and_the_lists_omit_ended_ones() {
+fn the_lists_and_the_account_details_have_a_grant_until_its_end() {
     let mut history =
         setup("root GrantMembership oncall ada 20\nroot GrantUserAttachment ada P 20");
-    let details = history.run("root GetAccountAuthorizationDetails");
-    assert!(details.contains(r#"groups: [GroupName("staff")]"#), "{details}");
-    assert!(!details.contains("AttachedPolicy {"), "{details}");
     let lists = [
         ("GetGroup oncall", "ada"),
         ("ListGroupsForUser ada", "oncall"),
         ("ListAttachedUserPolicies ada", "policy/P"),
         ("ListEntitiesForPolicy P", "ada"),
+        ("GetAccountAuthorizationDetails", "AttachedPolicy {"),
+        ("GetAccountAuthorizationDetails", r#"Group(GroupName("oncall"))"#),
     ];
     for is_active in [true, false] {
         for (call, entry) in lists {

@@ -213,7 +213,7 @@ fn pages(past: &Past<'_>, account: AccountId, at: Timestamp) -> Vec<v1::ExportEn
         let details = account::details_at(&past.identity, account, &query, at);
         marker = details.next.clone();
         let page = iam::render(ACTION, &Reply::GetAccountAuthorizationDetails(details));
-        pages.push(transfer::page(&past.identity, account, at, page));
+        pages.push(transfer::page(&past.identity, account, page));
         if marker.is_none() {
             return pages;
         }

@@ -8,8 +8,8 @@ use std::sync::Arc;
 use aws_api::Service;
 use cli_common::dump;
 use futures_util::future::join_all;
-use identity::{Command, Identity, Organization, Page, Reply, iam::timed, import::ImportEntity};
-use model::{AccountId, Timestamp};
+use identity::{Command, Identity, Organization, Page, Reply, import::ImportEntity};
+use model::AccountId;
 use node::Refusal;
 use rpc::IMPORT_ENTITIES_MAX;
 use serde_json::{Value, json};
@@ -67,8 +67,7 @@ pub(crate) async fn export(
     let action = "GetAccountAuthorizationDetails";
     let result =
         iam::run(dispatcher, call.clone(), Service::Iam, action, &parameters).await?.result;
-    let read =
-        call.query(|node, ctx| Ok(page(node.identity(), ctx.caller.account, ctx.now, result)));
+    let read = call.query(|node, ctx| Ok(page(node.identity(), ctx.caller.account, result)));
     Ok(read.await?.0)
 }
 
@@ -76,7 +75,6 @@ pub(crate) async fn export(
 pub(super) fn page(
     identity: &Identity,
     account: AccountId,
-    now: Timestamp,
     mut result: Value,
 ) -> v1::ExportEntitiesReply {
     mark_disabled_users(identity, account, &mut result);
@@ -86,7 +84,7 @@ pub(super) fn page(
         contested_ids: ids.filter(|id| contested.contains(id)).map(|id| id.to_string()).collect(),
         json: result.to_string(),
         has_conflicts: !identity.conflicts(account, &Page::default()).items.is_empty(),
-        has_grants: timed::has_any(identity, account, now),
+        has_grants: false,
     }
 }
 
@@ -164,6 +162,8 @@ fn audit_parameters(ImportEntity { entity, mode }: &ImportEntity) -> Value {
     let by_name = |all: &[v1::NamedText]| -> Value {
         all.iter().map(|one| (one.name.clone(), text(&one.text))).collect()
     };
+    let grants = entity.granted_groups.iter().chain(&entity.granted_policies);
+    let grants: Value = grants.map(|one| (one.name.clone(), one.ends_ms)).collect();
     json!({
         "arn": entity.arn,
         "mode": mode.as_str_name(),
@@ -172,6 +172,7 @@ fn audit_parameters(ImportEntity { entity, mode }: &ImportEntity) -> Value {
         "policyArns": entity.attached_policy_arns,
         "permissionsBoundary": entity.boundary_arn,
         "groupNames": entity.group_names,
+        "grantEndsMs": grants,
         "tags": by_name(&entity.tags),
         "assumeRolePolicyDocument": text(&entity.trust_policy),
         "maxSessionDuration": entity.max_session_seconds,

@@ -29,7 +29,24 @@ pub(super) struct Proof<'a> {
 }
 
 impl Proof<'_> {
+    /// Returns the failures of the present, or else those after the first end of a grant that has any.
     pub(super) fn failures(&self) -> Result<Vec<String>, String> {
+        let next = |subject: &Subject| match subject {
+            Subject::Account(sandbox) => sandbox.after_next_grant(),
+            Subject::Files(_) => None,
+        };
+        let (mut failures, mut later) = (self.present_failures()?, None);
+        while failures.is_empty()
+            && let Some((end, sandbox)) = next(later.as_ref().unwrap_or(self.subject))
+        {
+            let subject = &*later.insert(Subject::Account(Box::new(sandbox)));
+            let found = Proof { subject, ..*self }.present_failures()?.into_iter();
+            failures.extend(found.map(|text| format!("{text}\n  after a grant ends at {end}")));
+        }
+        Ok(failures)
+    }
+
+    fn present_failures(&self) -> Result<Vec<String>, String> {
         let can_act = |one: &Option<Arn>| {
             self.subject.requests(&Analyzer::new(), one.as_ref(), &[]).is_some()
         };
@@ -91,9 +108,8 @@ impl Proof<'_> {
             Subject::Files(_) => vec!["the principal has no other policy, and assumes no role"],
             Subject::Account(_) => {
                 let fixed = "the account stays as exported, and no other account takes part";
-                let grants = "no grant is active, because an export has none";
                 let roles = (!self.follows_roles).then_some(roles);
-                [fixed, grants]
+                [fixed]
                     .into_iter()
                     .chain(WayIn::assumptions(ways_in::Proof::Export))
                     .chain(roles)

@@ -120,6 +120,6 @@ pub(crate) fn is_grant_write(key: &[u8], value: Option<&[u8]>) -> bool {
     field::of(key).can_end() && value.is_some_and(|bytes| !bytes.is_empty())
 }
 
-pub(super) fn first_to_end(edge: &Read<v1::Tenure>) -> Option<&v1::Tenure> {
+pub(crate) fn first_to_end(edge: &Read<v1::Tenure>) -> Option<&v1::Tenure> {
     edge.may().filter(|side| side.ends_ms > 0).min_by_key(|side| side.ends_ms)
 }

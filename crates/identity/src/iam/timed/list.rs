@@ -47,11 +47,6 @@ pub fn list(
     }))
 }
 
-/// Returns true if the account has a grant that has not ended.
-pub fn has_any(identity: &Identity, account: AccountId, now: Timestamp) -> bool {
-    identity.index().grant_ends(now.plus_ms(1)).any(|(_, link)| link.holder.account == account)
-}
-
 /// Returns the endings after `after`, up to and including `upto`, in the order of time. The end of
 /// a membership names both the user and the group.
 pub fn endings_between(identity: &Identity, after: Timestamp, upto: Timestamp) -> Vec<Ending> {

@@ -232,7 +232,12 @@ fn of_kind(ids: &[UniqueId], kind: UniqueIdKind) -> impl Iterator<Item = UniqueI
 
 impl Race {
     fn has_grants(&self) -> bool {
+        let imports_one = |it: &Operation| match &it.call {
+            Call::Command(Command::ImportEntity(it)) => !it.entity.granted_groups.is_empty(),
+            _ => false,
+        };
         timed::next_ending(&self.before, Timestamp::from_ms(0)).is_some()
+            || self.operations.iter().any(imports_one)
             || self
                 .operations
                 .iter()

@@ -3,14 +3,20 @@
 //! `ImportNewUser NAME PART…` creates a user, `ImportUser` updates one, and `HoldUser` holds one.
 //! The other entity types work alike. `ImportAwsPolicy NAME doc:DOCUMENT` loads an AWS policy.
 //!
-//! A part is `policy:NAME`, `limit:NAME`, `group:NAME`, `role:NAME`, `doc:DOCUMENT`, `secs:N`,
-//! `KEY=VALUE`, `disabled`, or a trust policy.
+//! A part is `policy:NAME`, `limit:NAME`, `group:NAME`, `granted:GROUP`, `role:NAME`,
+//! `doc:DOCUMENT`, `secs:N`, `KEY=VALUE`, `disabled`, or a trust policy.
 
 use identity::{Command, EntityType, Error, Identity, import::ImportEntity};
-use wire::v1::{ImportMode, ImportedEntity, NamedText};
+use wire::v1::{ImportMode, ImportedEntity, ImportedGrant, NamedText};
 
 use super::world::World;
-use crate::{history::ACCOUNT, parse::document};
+use crate::{
+    history::{ACCOUNT, BEGIN_SECS},
+    parse::document,
+};
+
+/// The end of an imported grant, which lies between those of the other grants.
+const ENDS_MS: u64 = (BEGIN_SECS + 700) * 1000;
 
 impl World {
     /// Returns the command for an action that starts with `Import` or `Hold`.
@@ -53,6 +59,9 @@ impl World {
             Some(("policy", name)) => entity.attached_policy_arns.push(policy_arn(name)),
             Some(("limit", name)) => entity.boundary_arn = Some(policy_arn(name)),
             Some(("group", name)) => entity.group_names.push(name.to_owned()),
+            Some(("granted", name)) => {
+                entity.granted_groups.push(ImportedGrant { name: name.into(), ends_ms: ENDS_MS });
+            }
             Some(("role", name)) => entity.role_name = Some(name.to_owned()),
             Some(("secs", secs)) => entity.max_session_seconds = secs.parse().ok(),
             Some(("doc", word)) => {

@@ -438,6 +438,7 @@ const GRANTS: Theme = Theme {
         "ScimUpdateGroup {group} - only:{user}",
         "ScimUpdateGroup {group} - only:{user2}",
         "ImportUser {user} group:{group} {part}",
+        "ImportUser {user} granted:{group}",
         "ImportUser {user} team={value}",
         "DeleteGroupPolicy {group} i; DeleteGroup {group}",
         "DeletePolicy {own}",
