@@ -1,24 +1,33 @@
 //! The built-in rules for S3: the permissions of a request, and its way to the store.
 //!
 //! **Invariants.** Every bucket that a request names has an owner, if any bucket has one. The node
-//! signs only a request that it has rebuilt from the checked values. Without a signature by the
+//! signs only a request that it has rebuilt from typed values. Without a signature by the
 //! node, the store gets the client's own spelling, so the rules refuse more.
 
 mod answers;
+mod call;
+mod conditions;
+#[cfg(test)]
+mod cross;
 mod delete;
+mod enforcement;
 mod guard;
 mod habits;
 mod headers;
+mod inputs;
 #[cfg(test)]
 mod manual;
+mod needs;
 mod operations;
 mod owners;
 mod refusal;
+mod refused;
 mod store;
 mod tags;
 mod target;
 #[cfg(test)]
 mod tests;
+mod values;
 mod xml;
 
 use model::AccountId;
@@ -26,6 +35,7 @@ use model::AccountId;
 pub(super) use self::headers::REMOVED;
 pub use self::{
     answers::{BucketList, IfPresent, NoBucketList},
+    conditions::{UNKNOWN_KEYS, UPLOAD_KEYS, shows_absence},
     guard::{Guard, Guarded},
     habits::StoreKind,
     owners::BucketOwners,
@@ -34,38 +44,19 @@ pub use self::{
     target::{InvalidHost, S3Host},
 };
 use self::{
-    headers::{COPY_SOURCE, Headers, OWNER, SOURCE_OWNER},
+    call::Call,
+    conditions::Conditions,
+    headers::Headers,
+    inputs::{ACL, OWNER, SOURCE_OWNER},
+    needs::Needs,
     operations::Row,
-    target::{FinalSlash, Level, Target, hosted_bucket},
+    target::{Level, Target, hosted_bucket},
 };
 use super::{
     ProxiedRequest, Refusal, Reply, Routed, S3,
     uri::{self, Query},
 };
-use crate::{Context, Permission, entry};
 
-/// The prefixes of S3's condition keys that the rules may be unable to determine. A `Deny` on one
-/// applies.
-pub const UNKNOWN_KEYS: &[&str] = &[
-    "s3:RequestObjectTag",
-    "s3:BucketTag/",
-    "s3:ExistingObjectTag/",
-    "s3:LocationConstraint",
-    "s3:object-lock-",
-    "s3:ObjectCreationOperation",
-    "s3:TlsVersion",
-];
-/// The same for a request whose tags the rules have read.
-const UNKNOWN_WITH_TAGS: &[&str] = UNKNOWN_KEYS.split_at(1).1;
-/// The prefixes of the condition keys that only the first call of a multipart upload carries, in
-/// lower case.
-pub const UPLOAD_KEYS: &[&str] = &[
-    "s3:requestobjecttag",
-    "s3:x-amz-acl",
-    "s3:x-amz-grant-",
-    "s3:x-amz-server-side-encryption",
-    "s3:x-amz-storage-class",
-];
 const NEEDS_STORE: &str = "it needs the setting `gateways.s3_store`";
 
 /// The settings of the built-in rules.
@@ -85,6 +76,9 @@ pub struct S3Call {
     pub routed: Routed,
     /// The prefixes of the condition keys that are unknown for this request.
     pub unknown_keys: &'static [&'static str],
+    /// The parameters and headers that the store may ignore. The permissions cover the call both
+    /// with and without each.
+    pub unenforced: Vec<&'static str>,
     /// The start of the ARNs of the objects that the store may delete in this call. The client
     /// needs `s3:DeleteObject` and `s3:DeleteObjectVersion` on all of them.
     pub emptied: Option<String>,
@@ -112,15 +106,6 @@ pub enum Next {
     List(BucketList),
 }
 
-/// A request, taken apart.
-struct Call<'a> {
-    request: &'a ProxiedRequest,
-    headers: Headers<'a>,
-    target: Target,
-    query: Query,
-    row: &'static Row,
-}
-
 impl S3Rules {
     /// Returns the rules for a store under these host names.
     pub fn new(hosts: Vec<S3Host>, owners: BucketOwners, store: Option<StoreKind>) -> Self {
@@ -146,7 +131,7 @@ impl S3Rules {
         let host = request.header("host")?.unwrap_or_default();
         let path = match hosted_bucket(&self.hosts, host)? {
             Some(bucket) => &format!("{bucket}/{path}"),
-            None => operations::check_path(path).map(|()| path)?,
+            None => refused::check_path(path).map(|()| path)?,
         };
         let target = Target::of_path(path, self.store)?;
         self.check_owner(&target, headers.get(OWNER)?)?;
@@ -156,21 +141,21 @@ impl S3Rules {
             return Ok(S3Call {
                 routed: Routed::default(),
                 unknown_keys: &[],
+                unenforced: Vec::new(),
                 emptied: None,
                 next,
             });
         }
-        if query.get("AWSAccessKeyId").is_some() {
-            return Err(S3Refusal::SignatureVersion2);
+        let mut call = Call::parse(request, (target, query, headers), self.store)?;
+        if let Some(source) = &call.source {
+            self.check_owner(&source.target, call.headers.get(SOURCE_OWNER))?;
         }
-        let is_read = matches!(request.method.as_str(), "GET" | "HEAD");
-        if self.store.is_some() && is_read && target.level() == Level::Object {
-            // A web page adds parameters such as `?v=2` to pass a cache.
-            query.extract(|name| !operations::is_known(name));
+        let kind = self.store.unwrap_or_default();
+        if self.store.is_some() {
+            habits::confine(kind, &mut call)?;
         }
-        let row = operations::find(target.level(), &request.method, &query)?;
-        let mut call = Call { request, headers, target, query, row };
-        self.store.map_or(Ok(()), |kind| habits::confine(kind, &mut call))?;
+        habits::check_prefix(kind, &call)?;
+        enforcement::check(kind, &call)?;
         self.route(&call)
     }
 
@@ -187,37 +172,17 @@ impl S3Rules {
     }
 
     fn route(&self, call: &Call<'_>) -> Result<S3Call, S3Refusal> {
-        let Call { request, headers, query, row, .. } = call;
-        let mut permissions = match row.required {
-            ["delete"] => self.deletions(call)?,
-            _ => {
-                let (actions, keys) = (self.actions(call)?, self.query_keys(query)?);
-                let slash = habits::final_slash(self.kind(), call);
-                let with = |keys: &Context| permissions(&actions, &call.target, slash, keys);
-                let mut all = with(&keys);
-                for prefix in habits::other_prefixes(self.store, query) {
-                    let others = keys.iter().filter(|(key, _)| key != "s3:prefix").cloned();
-                    all.extend(with(&others.chain([entry("s3:prefix", prefix)]).collect()));
-                }
-                all
-            }
+        let Needs { permissions, conditions, .. } = Needs::of(call, self.store)?;
+        let Conditions { unenforced, unknown_keys, unknown_prefixes, readings: _ } = conditions;
+        let emptied = habits::emptied(self.store, call.row, &permissions);
+        let continues_upload = call.row.continues_upload();
+        let routed = Routed { permissions, unknown_keys, continues_upload, ..Routed::default() };
+        let routed = routed.with_connection(call.request)?;
+        let next = match self.store {
+            Some(kind) => self.next_with_key(call, kind)?,
+            None => self.next_without_key(call)?,
         };
-        let tags = request_tags(call)?;
-        let unknown_keys = if tags.is_some() { UNKNOWN_WITH_TAGS } else { UNKNOWN_KEYS };
-        let keys = [headers.condition_keys()?, tags.unwrap_or_default()].concat();
-        permissions.iter_mut().for_each(|one| one.context.extend(keys.clone()));
-        let source = headers.get(COPY_SOURCE)?.map(|it| self.copy_source(it, headers));
-        let (reads, source) = source.transpose()?.unzip();
-        permissions.extend(reads.into_iter().flatten());
-        let kind = query.get("X-Amz-Signature").map_or("REST-HEADER", |_| "REST-QUERY-STRING");
-        let keys = [entry("s3:authType", kind), entry("s3:signatureversion", "AWS4-HMAC-SHA256")];
-        permissions.iter_mut().for_each(|one| one.context.extend(keys.clone()));
-        let continues_upload =
-            query.get("uploadId").is_some() && matches!(row.method, "PUT" | "POST");
-        let emptied = habits::emptied(self.store, &permissions);
-        let routed = Routed { permissions, continues_upload, ..Routed::default() };
-        let routed = routed.with_connection(request)?;
-        Ok(S3Call { routed, unknown_keys, emptied, next: self.next(call, source)? })
+        Ok(S3Call { routed, unknown_keys: unknown_prefixes, unenforced, emptied, next })
     }
 
     /// Refuses a bucket without an owner, or with another one than the client expects.
@@ -232,141 +197,47 @@ impl S3Rules {
         Ok(())
     }
 
-    /// Returns the call's own action, and the further actions that it needs.
-    fn actions(&self, call: &Call<'_>) -> Result<Vec<&'static str>, S3Refusal> {
-        let Call { headers, target, query, row, .. } = call;
-        let version_action = query.get("versionId").and(row.version_action);
-        let mut actions = vec![version_action.unwrap_or(row.action)];
-        // Without a store's key, the proxy must block the version ids that the store ignores.
-        if self.store.is_some_and(StoreKind::may_ignore_versions) {
-            actions.push(row.action);
-        }
-        match (row.required, version_action) {
-            (["attributes"], Some(_)) => actions.push("GetObjectVersionAttributes"),
-            (["attributes"], None) => actions.push("GetObjectAttributes"),
-            _ => {}
-        }
-        match row.fallback(target.level()).filter(|_| self.store.is_none()) {
-            // The store could replace the object with the body of this call.
-            Some(bare) if bare.action == "PutObject" => return Err(needs_store(row)),
-            bare => actions.extend(bare.map(|bare| bare.action)),
-        }
-        // A new bucket is private anyway.
-        let is_private = row.action == "CreateBucket"
-            && headers.get("x-amz-acl")? == Some("private")
-            && !headers.has("x-amz-grant-");
-        let is_needed = |action: &&str| !(is_private && *action == "PutBucketAcl");
-        actions.extend(headers.actions(target.level()).filter(is_needed));
-        actions.dedup();
-        Ok(actions)
-    }
-
-    /// Without a store's key, the store is unknown.
-    fn kind(&self) -> StoreKind {
-        self.store.unwrap_or_default()
-    }
-
-    /// Returns the permissions of `DeleteObjects`: those of one `DeleteObject` for each key.
-    fn deletions(&self, call: &Call<'_>) -> Result<Vec<Permission>, Refusal> {
-        let body = call.request.body.as_deref().filter(|body| !body.is_empty());
-        let objects = delete::parse(body.ok_or(Refusal::MultiObjectDelete)?)?;
-        let (more, mut all) = (Vec::from_iter(call.headers.actions(Level::Object)), Vec::new());
-        for delete::Object { key, version } in objects {
-            version.as_deref().map(operations::check_id).transpose()?;
-            let mut actions = self.version_actions("DeleteObject", "DeleteObjectVersion", &version);
-            actions.extend(&more);
-            let context = Vec::from_iter(version.map(|id| entry("s3:versionId", id)));
-            let target = Target::of_decoded(&format!("{}/{key}", call.target.bucket), self.store)?;
-            all.extend(permissions(&actions, &target, self.kind().final_slash(), &context));
-        }
-        Ok(all)
-    }
-
-    /// Returns the permissions to read the source of a copy, and the source in its exact spelling.
-    fn copy_source(
-        &self,
-        header: &str,
-        headers: &Headers<'_>,
-    ) -> Result<(Vec<Permission>, String), S3Refusal> {
-        let source = format!("/{}", header.strip_prefix('/').unwrap_or(header));
-        let (path, query) = uri::split(&source)?;
-        let (query, target) = (Query::parse(query)?, Target::of_header(path, self.store)?);
-        if target.level() != Level::Object || query.names().any(|name| name != "versionId") {
-            let problem = "must be an escaped `BUCKET/KEY`, with an optional `versionId`";
-            return Err(Refusal::Header(COPY_SOURCE.to_owned(), problem).into());
-        }
-        self.check_owner(&target, headers.get(SOURCE_OWNER)?)?;
-        let version = query.get("versionId");
-        version.map(operations::check_id).transpose()?;
-        let actions = self.version_actions("GetObject", "GetObjectVersion", &version);
-        let reads =
-            permissions(&actions, &target, self.kind().final_slash(), &self.query_keys(&query)?);
-        Ok((reads, StoreRequest::own("GET", target.path(), store::escaped(&query)).uri()))
-    }
-
-    /// Returns the actions for a key whose version id, if any, is in a header or in the body.
-    fn version_actions(
-        &self,
-        current: &'static str,
-        version: &'static str,
-        id: &Option<impl Sized>,
-    ) -> Vec<&'static str> {
-        match id {
-            None => vec![current],
-            Some(_) if self.kind().may_ignore_versions() => {
-                vec![current, version]
+    fn next_without_key(&self, Call { row, target, .. }: &Call<'_>) -> Result<Next, S3Refusal> {
+        match (row.method, row.subresource()) {
+            _ if target.level() == Level::Service && !self.owners.is_empty() => {
+                Err(needs_store(row))
             }
-            Some(_) => vec![version],
+            // Few stores have these calls. The others would replace the object with the body.
+            ("PUT", "retention" | "legal-hold") => Err(needs_store(row)),
+            (_, "policy") => Ok(Next::Answer(answers::no_policy())),
+            _ => Ok(Next::Pass),
         }
     }
 
-    fn query_keys(&self, query: &Query) -> Result<Context, Refusal> {
-        // The last segment of a prefix is only the start of a name, such as that of a dot file.
-        let prefix = query.get("prefix").unwrap_or_default();
-        let folder = prefix.strip_suffix('.').filter(|rest| rest.is_empty() || rest.ends_with('/'));
-        target::check_key(folder.unwrap_or(prefix), self.kind())?;
-        let key = |name| Some(entry(format!("s3:{name}"), query.get(name)?));
-        Ok(["prefix", "delimiter", "max-keys", "versionId"].into_iter().filter_map(key).collect())
-    }
-
-    fn next(&self, call: &Call<'_>, source: Option<String>) -> Result<Next, S3Refusal> {
-        let Call { request, headers, target, query, row } = call;
-        if self.store.is_none() {
-            return match (target.level(), row.required) {
-                (Level::Service, _) if !self.owners.is_empty() => Err(needs_store(row)),
-                (_, ["policy"]) => Ok(Next::Answer(answers::no_policy())),
-                _ => Ok(Next::Pass),
-            };
-        }
+    fn next_with_key(&self, call: &Call<'_>, kind: StoreKind) -> Result<Next, S3Refusal> {
+        let Call { headers, target, parameters, row, .. } = call;
         if target.level() == Level::Service {
-            return Ok(Next::List(BucketList::new(query)?));
+            return Ok(Next::List(BucketList::new(parameters)));
         }
         let owner = self.owners.of(&target.bucket)?;
-        let is_private = || match &request.body {
-            Some(body) if !body.is_empty() => answers::is_private_acl(body, owner),
-            Some(_) | None => headers.has("x-amz-acl"),
-        };
+        let is_owners = |acl| ["private", "bucket-owner-full-control"].contains(&acl);
+        let grants_access = !headers.get(ACL).is_none_or(is_owners)
+            || headers.0.iter().any(|header| header.name.starts_with("x-amz-grant-"));
+        let is_private =
+            || call.body().map_or(headers.has(ACL), |body| answers::is_private_acl(body, owner));
         let has_tags =
-            || request.body.iter().any(|body| String::from_utf8_lossy(body).contains("<Tag>"));
-        let present = match (row.method, row.required) {
-            _ if headers.grant_access()? => return Err(S3Refusal::Acl(owner)),
+            || call.body().is_some_and(|it| String::from_utf8_lossy(it).contains("<Tag>"));
+        let present = match (row.method, row.subresource()) {
+            _ if grants_access => return Err(S3Refusal::Acl(owner)),
             _ if row.action == "CreateBucket" && has_tags() => return Err(S3Refusal::BucketTags),
-            (_, ["policy"]) => answers::no_policy(),
-            ("GET", ["acl"]) => answers::private_acl(owner),
-            (_, ["acl"]) if is_private() => answers::done(),
-            (_, ["acl"]) => return Err(S3Refusal::Acl(owner)),
+            (_, "policy") => answers::no_policy(),
+            ("GET", "acl") => answers::private_acl(owner),
+            (_, "acl") if is_private() => answers::done(),
+            (_, "acl") => return Err(S3Refusal::Acl(owner)),
             _ => {
-                headers.check_signable()?;
-                let rebuilt = StoreRequest::of_client(request, headers, (target, query), source)?;
-                let rebuilt = habits::verify_body(self.kind(), call, rebuilt)?;
-                return Ok(match guard::guard(self.kind(), call) {
+                let rebuilt = StoreRequest::of_call(call, kind)?;
+                return Ok(match guard::guard(kind, call) {
                     Some(guard) => Next::SignUnless(rebuilt, Box::new(guard)),
                     None => Next::Sign(rebuilt),
                 });
             }
         };
-        let version = query.get("versionId").map(|id| format!("versionId={}", uri::encode(id)));
-        let probe = StoreRequest::own("HEAD", target.path(), version.unwrap_or_default());
+        let probe = StoreRequest::about("HEAD", target, parameters.get("versionId"));
         let missing = if target.key.is_empty() { answers::no_bucket() } else { answers::no_key() };
         Ok(Next::Probe(Box::new(IfPresent { probe, present, missing })))
     }
@@ -393,39 +264,7 @@ pub(super) fn needs_body(request: &ProxiedRequest) -> bool {
     query.is_ok_and(|query| names.iter().any(|name| query.get(name).is_some()))
 }
 
-/// Returns the condition keys of the tags that a call gives an object; `None` if they are unknown.
-fn request_tags(call: &Call<'_>) -> Result<Option<Context>, Refusal> {
-    let Call { request, headers, target, row, .. } = call;
-    let keeps_tags =
-        headers.has(COPY_SOURCE) && headers.get("x-amz-tagging-directive")? != Some("REPLACE");
-    Ok(match (target.level(), row.method, row.required, headers.get("x-amz-tagging")?) {
-        (Level::Object, "PUT", ["tagging"], _) => request.body.as_deref().and_then(tags::of_body),
-        // AWS ignores these tags, and another store may not.
-        (.., Some(_)) if keeps_tags => None,
-        (.., Some(header)) => tags::of_header(header),
-        (.., None) => Some(Context::new()),
-    })
-}
-
 fn needs_store(row: &Row) -> S3Refusal {
-    let query = row.required.first().map_or("/".to_owned(), |name| format!("?{name}"));
+    let query = row.required.first().map_or("/".to_owned(), |input| format!("?{}", input.name));
     S3Refusal::Operation { call: format!("{} {query}", row.method), reason: NEEDS_STORE }
-}
-
-fn permissions(
-    actions: &[&str],
-    target: &Target,
-    slash: FinalSlash,
-    context: &Context,
-) -> Vec<Permission> {
-    let on_each = |action: &&str| {
-        let action = format!("s3:{action}");
-        let on = move |resource| Permission {
-            action: action.clone(),
-            resource,
-            context: context.clone(),
-        };
-        target.arns(slash).into_iter().map(on)
-    };
-    actions.iter().flat_map(on_each).collect()
 }

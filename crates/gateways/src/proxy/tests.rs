@@ -131,16 +131,16 @@ fn s3_calls_map_to_their_actions() {
         GET /b/?list-type=2&prefix=a%2F => s3:ListBucket b
         GET /b?versions => s3:ListBucketVersions b
         HEAD /b/a%2Bb/c%253A?x-id=A => s3:GetObject b/a+b/c%3A
-        GET /b/k?versionId=1 => s3:GetObjectVersion b/k
+        GET /b/k?versionId=1 => s3:GetObject b/k, s3:GetObjectVersion b/k
         PUT /b/k?partNumber=1&uploadId=u => s3:PutObject b/k
         DELETE /b/k?uploadId=u => s3:AbortMultipartUpload b/k
         PUT /b/k x-amz-grant-read=all => s3:PutObject b/k, s3:PutObjectAcl b/k
         PUT /b/k x-amz-meta-user_id=7 => s3:PutObject b/k
         GET /b/k?attributes => s3:GetObject b/k, s3:GetObjectAttributes b/k
         GET /b?prefix=t/. => s3:ListBucket b
-        PUT /b x-amz-acl=private => s3:CreateBucket b
-        PUT /b x-amz-acl=private x-amz-grant-read=all => s3:CreateBucket b, s3:PutBucketAcl b
-        PUT /b x-amz-acl=public-read => s3:CreateBucket b, s3:PutBucketAcl b",
+        PUT /b x-amz-acl=private content-length=0 => s3:CreateBucket b
+        PUT /b x-amz-acl=private x-amz-grant-read=all content-length=0 => s3:CreateBucket b, s3:PutBucketAcl b
+        PUT /b x-amz-acl=public-read content-length=0 => s3:CreateBucket b, s3:PutBucketAcl b",
     );
 }
 
@@ -177,7 +177,7 @@ fn a_copy_also_reads_its_source() {
         "s3",
         "
         PUT /b/k x-amz-copy-source=/s/a%20b => s3:PutObject b/k, s3:GetObject s/a b
-        PUT /b/k x-amz-copy-source=s/k?versionId=1 => s3:PutObject b/k, s3:GetObject s/k, s3:GetObjectVersion s/k
+        PUT /b/k x-amz-copy-source=s/k?versionId=1 => s3:PutObject b/k, s3:PutObject b/k, s3:GetObject s/k, s3:GetObjectVersion s/k
         PUT /b/k x-amz-copy-source=b/../s/k => InvalidURI
         PUT /b/k x-amz-copy-source=//b/s/k => InvalidURI
         PUT /b/k x-amz-copy-source=s/k?acl => InvalidRequest

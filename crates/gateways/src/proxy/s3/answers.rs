@@ -9,11 +9,8 @@ use model::AccountId;
 use quick_xml::escape::escape;
 use serde::Deserialize;
 
-use super::{BucketOwners, StoreRequest};
-use crate::proxy::{
-    Refusal, Reply, S3,
-    uri::{self, Query},
-};
+use super::{BucketOwners, StoreRequest, values::Values};
+use crate::proxy::{Reply, S3, uri};
 
 /// S3's limit.
 const BUCKETS_MAX: usize = 10_000;
@@ -72,14 +69,11 @@ struct Bucket {
 }
 
 impl BucketList {
-    pub(super) fn new(query: &Query) -> Result<Self, Refusal> {
-        let text = |name| query.get(name).unwrap_or_default().to_owned();
-        let limit = query.get("max-buckets").map_or(Some(BUCKETS_MAX), |text| text.parse().ok());
-        let buckets_max = limit.filter(|limit| (1..=BUCKETS_MAX).contains(limit));
-        let buckets_max =
-            buckets_max.ok_or(Refusal::Ambiguous("a `max-buckets` outside 1 to 10000"))?;
+    pub(super) fn new(parameters: &Values) -> Self {
+        let text = |name| parameters.get(name).unwrap_or_default().to_owned();
+        let buckets_max = text("max-buckets").parse().unwrap_or(BUCKETS_MAX);
         let (prefix, after) = (text("prefix"), text("continuation-token"));
-        Ok(Self { prefix, after, buckets_max, buckets: Vec::new() })
+        Self { prefix, after, buckets_max, buckets: Vec::new() }
     }
 
     /// Returns the request for the store's first page.

@@ -107,7 +107,7 @@ pub(super) fn guard(
             unset("lifecycle=", "NoSuchLifecycleConfiguration")
         }
         // Garage refuses white space between elements, which AWS's SDK for C++ sends.
-        "DeleteObject" if kind == StoreKind::Garage && row.required == ["delete"] => {
+        "DeleteObject" if kind == StoreKind::Garage && row.subresource() == "delete" => {
             let body = delete::without_line_breaks(request.body.as_deref()?)?;
             let guard = guard("POST", "delete=", Symptom::Done, done())?;
             Some(Guard { probe: guard.probe.with_body(body), ..guard })

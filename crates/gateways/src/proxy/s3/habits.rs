@@ -5,14 +5,15 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{Call, S3Refusal, StoreRequest, headers::COPY_SOURCE, target::FinalSlash};
+use super::{
+    Call,
+    operations::Row,
+    target::{self, FinalSlash},
+    values::Values,
+};
 use crate::{
     Permission,
-    proxy::{
-        Refusal,
-        Refusal::Ambiguous,
-        uri::{self, Query},
-    },
+    proxy::{Refusal, Refusal::Ambiguous, uri},
 };
 
 /// SeaweedFS keeps the versions of `KEY` in the folder `KEY.versions`.
@@ -24,8 +25,6 @@ const FOLDER: &str = "__XLDIR__";
 pub(super) const INTERNAL: Refusal = Ambiguous("a name that the store keeps for its own files");
 /// SeaweedFS takes a longer body under `KEY/` for a file inside that folder.
 const FOLDER_BYTES_MAX: u64 = 1024;
-/// SeaweedFS hashes this much of a body, if the signature is for another service than `s3`.
-const HASHED_BYTES_MAX: u64 = 10 << 20;
 const MARKERS: [&str; 3] = ["marker", "start-after", "key-marker"];
 const TOKEN: &str = "continuation-token";
 
@@ -66,7 +65,7 @@ impl StoreKind {
 
 /// Returns the store's reading of `KEY/` in the target of this call.
 pub(super) fn final_slash(kind: StoreKind, call: &Call<'_>) -> FinalSlash {
-    let is_read = call.row.is_download() && call.query.get("versionId").is_none();
+    let is_read = call.row.is_download() && !call.parameters.has("versionId");
     let is_exact = kind == StoreKind::Seaweedfs && (is_read || creates_folder(call));
     if is_exact { FinalSlash::Kept } else { kind.final_slash() }
 }
@@ -75,6 +74,22 @@ pub(super) fn final_slash(kind: StoreKind, call: &Call<'_>) -> FinalSlash {
 pub(super) fn is_internal(kind: StoreKind, segment: &str) -> bool {
     (kind.keeps_files() && (segment == UPLOADS || segment.ends_with(VERSIONS)))
         || (matches!(kind, StoreKind::Other | StoreKind::Minio) && segment.ends_with(FOLDER))
+}
+
+/// Returns the operation that an unknown store runs if it lacks this call's own. With the store's
+/// key, the node itself answers the calls about ACLs.
+pub(super) fn fallback(store: Option<StoreKind>, call: &Call<'_>) -> Option<&'static Row> {
+    let is_unknown =
+        store.is_none_or(|it| it == StoreKind::Other && call.row.subresource() != "acl");
+    call.row.fallback(call.target.level()).filter(|_| is_unknown)
+}
+
+/// Refuses a prefix that the store would resolve to another one.
+pub(super) fn check_prefix(kind: StoreKind, call: &Call<'_>) -> Result<(), Refusal> {
+    // The last segment of a prefix is only the start of a name, such as that of a dot file.
+    let prefix = call.parameters.get("prefix").unwrap_or_default();
+    let folder = prefix.strip_suffix('.').filter(|rest| rest.is_empty() || rest.ends_with('/'));
+    target::check_key(folder.unwrap_or(prefix), kind)
 }
 
 /// Keeps a store of files inside the key or the prefix of a call.
@@ -87,16 +102,16 @@ pub(super) fn confine(kind: StoreKind, call: &mut Call<'_>) -> Result<(), Refusa
     }
     // SeaweedFS lists the folder of a marker, even outside the prefix. Its tokens are markers too.
     let token = (kind == StoreKind::Seaweedfs).then_some(TOKEN);
-    let prefix = call.query.get("prefix").unwrap_or_default().to_owned();
+    let prefix = call.parameters.get("prefix").unwrap_or_default().to_owned();
     if prefix.split('/').rev().skip(1).any(|folder| is_internal(kind, folder)) {
         return Err(INTERNAL);
     }
     for name in MARKERS.into_iter().chain(token) {
-        match call.query.get(name).filter(|_| !call.target.bucket.is_empty()) {
+        match call.parameters.get(name).filter(|_| !call.target.bucket.is_empty()) {
             None => {}
             Some(marker) if marker.starts_with(&prefix) => uri::check_segments(marker)?,
             // Every key with the prefix comes after this marker.
-            Some(marker) if *marker < *prefix => drop(call.query.extract(|own| own == name)),
+            Some(marker) if *marker < *prefix => call.parameters.0.retain(|it| it.name != name),
             Some(_) => return Err(Ambiguous("a marker after the end of its prefix")),
         }
     }
@@ -104,8 +119,8 @@ pub(super) fn confine(kind: StoreKind, call: &mut Call<'_>) -> Result<(), Refusa
 }
 
 /// Returns the other prefixes under which a store of files may list names for this call.
-pub(super) fn other_prefixes(store: Option<StoreKind>, query: &Query) -> Vec<&str> {
-    let prefix = query.get("prefix").unwrap_or_default();
+pub(super) fn other_prefixes(store: Option<StoreKind>, parameters: &Values) -> Vec<&str> {
+    let prefix = parameters.get("prefix").unwrap_or_default();
     match store {
         // The folder `KEY.versions` has the prefix `KEY.v`, and the store lists it as `KEY`.
         Some(kind) if kind.keeps_files() => {
@@ -116,7 +131,8 @@ pub(super) fn other_prefixes(store: Option<StoreKind>, query: &Query) -> Vec<&st
         Some(_) => Vec::new(),
         // The store gets the client's own marker, and may list the marker's folder.
         None => {
-            let markers = MARKERS.into_iter().chain([TOKEN]).filter_map(|name| query.get(name));
+            let markers =
+                MARKERS.into_iter().chain([TOKEN]).filter_map(|name| parameters.get(name));
             let leaves = |it: &&str| !it.starts_with(prefix) || uri::check_segments(it).is_err();
             let outside = markers.filter(leaves).any(|marker| marker.contains('/'));
             Vec::from_iter(outside.then_some(""))
@@ -124,42 +140,18 @@ pub(super) fn other_prefixes(store: Option<StoreKind>, query: &Query) -> Vec<&st
     }
 }
 
-/// SeaweedFS deletes a bucket with its objects. Without the store's key, the node cannot ask
-/// whether there are any.
-pub(super) fn emptied(store: Option<StoreKind>, permissions: &[Permission]) -> Option<String> {
-    let deletion = permissions.iter().find(|it| store.is_none() && it.action == "s3:DeleteBucket");
+/// SeaweedFS deletes a bucket with its objects. The node asks whether there are any only with the
+/// store's key, and only before `DeleteBucket` itself.
+pub(super) fn emptied(
+    store: Option<StoreKind>,
+    row: &Row,
+    permissions: &[Permission],
+) -> Option<String> {
+    let is_guarded = store.is_some() && row.action == "DeleteBucket";
+    let deletion = permissions.iter().find(|it| !is_guarded && it.action == "s3:DeleteBucket");
     deletion.map(|Permission { resource, .. }| format!("{resource}/"))
 }
 
-/// Makes SeaweedFS compare an upload with its signed hash, which it ignores for the service `s3`.
-pub(super) fn verify_body(
-    kind: StoreKind,
-    call: &Call<'_>,
-    request: StoreRequest,
-) -> Result<StoreRequest, S3Refusal> {
-    let is_unverified = kind == StoreKind::Seaweedfs
-        && matches!(call.row.method, "PUT" | "POST")
-        && call.request.body_sha256.is_none()
-        && request.has_hash()
-        && !call.headers.has("content-md5");
-    if !is_unverified {
-        return Ok(request);
-    }
-    // For a longer body of unknown length, the store finds that the signature does not match.
-    if length(call).is_some_and(|bytes| bytes > HASHED_BYTES_MAX) {
-        return Err(S3Refusal::UnverifiedBody);
-    }
-    Ok(request.hashed_by_store())
-}
-
 fn creates_folder(call: &Call<'_>) -> bool {
-    (call.row.method, call.row.required.len()) == ("PUT", 0)
-        && !call.headers.has(COPY_SOURCE)
-        && length(call).is_none_or(|bytes| bytes <= FOLDER_BYTES_MAX)
-}
-
-/// Returns the length of the body, if the call states one. An unreadable length is the greatest.
-fn length(call: &Call<'_>) -> Option<u64> {
-    let stated = call.headers.get("content-length").transpose()?;
-    Some(stated.ok().and_then(|it| it.parse().ok()).unwrap_or(u64::MAX))
+    call.row.name() == "PutObject" && call.length().is_none_or(|bytes| bytes <= FOLDER_BYTES_MAX)
 }

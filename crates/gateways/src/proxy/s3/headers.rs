@@ -1,88 +1,22 @@
-//! The headers of an S3 request: their further actions, their condition keys and their refusals.
+//! Reads the headers of an S3 request as the typed values of its operation.
 //!
-//! **Invariants.** A header that a presigned URL carries in its query counts as that header. The
-//! node signs no `x-amz-` header that it does not know.
+//! **Invariants.** A header that a presigned URL carries in its query counts as that header. A
+//! header of S3 that the operation does not declare is refused, and so is any header of a store's
+//! own API. The other headers belong to HTTP, browsers and proxies, and no store routes by them.
 
 use super::{
-    operations::{NEUTRAL, Names},
-    target::Level,
+    S3Refusal, StoreKind,
+    inputs::{
+        CRC32, CUSTOMER_ALGORITHM, IF_MATCH, IF_NONE_MATCH, KMS_KEY, NEUTRAL, Names, OWNER,
+        SOURCE_OWNER, SSE,
+    },
+    operations::Row,
+    values::{Place, Type, Value, Values},
 };
-use crate::{
-    Context, entry,
-    proxy::{ProxiedRequest, Refusal, normal_name, uri::Query},
-};
+use crate::proxy::{ProxiedRequest, Refusal, normal_name, uri::Query};
 
-pub(super) const COPY_SOURCE: &str = "x-amz-copy-source";
-const CRC32: &str = "x-amz-checksum-crc32";
-pub(super) const OWNER: &str = "x-amz-expected-bucket-owner";
-pub(super) const SOURCE_OWNER: &str = "x-amz-source-expected-bucket-owner";
 /// The headers that only concern Writ. The proxy removes them from a request that the node signs.
 pub(in crate::proxy) const REMOVED: [&str; 3] = ["x-amz-security-token", OWNER, SOURCE_OWNER];
-
-/// The start of a header's name, and the further action that the header needs on a bucket.
-pub(super) const BUCKET_ACTIONS: &[(&str, &str)] = &[
-    ("x-amz-acl", "PutBucketAcl"),
-    ("x-amz-grant-", "PutBucketAcl"),
-    ("x-amz-bucket-object-lock-enabled", "PutBucketObjectLockConfiguration"),
-    ("x-amz-bucket-object-lock-enabled", "PutBucketVersioning"),
-    ("x-amz-object-ownership", "PutBucketOwnershipControls"),
-];
-/// The same for an object.
-pub(super) const OBJECT_ACTIONS: &[(&str, &str)] = &[
-    ("x-amz-acl", "PutObjectAcl"),
-    ("x-amz-grant-", "PutObjectAcl"),
-    ("x-amz-tagging", "PutObjectTagging"),
-    ("x-amz-object-lock-legal-hold", "PutObjectLegalHold"),
-    ("x-amz-object-lock-mode", "PutObjectRetention"),
-    ("x-amz-object-lock-retain-until-date", "PutObjectRetention"),
-    ("x-amz-bypass-governance-retention", "BypassGovernanceRetention"),
-];
-/// Headers that become the condition key `s3:NAME`.
-pub(super) const CONDITIONS: Names = &[
-    "x-amz-acl",
-    "x-amz-content-sha256",
-    COPY_SOURCE,
-    "x-amz-grant-full-control",
-    "x-amz-grant-read",
-    "x-amz-grant-read-acp",
-    "x-amz-grant-write",
-    "x-amz-grant-write-acp",
-    "x-amz-metadata-directive",
-    "x-amz-object-ownership",
-    "x-amz-server-side-encryption",
-    "x-amz-server-side-encryption-aws-kms-key-id",
-    "x-amz-server-side-encryption-customer-algorithm",
-    "x-amz-storage-class",
-    "x-amz-website-redirect-location",
-    "if-match",
-    "if-none-match",
-];
-/// The other headers that the node signs. A name that ends in `-` is a prefix.
-const HARMLESS: Names = &[
-    "x-amz-api-version",
-    "x-amz-bucket-object-lock-token",
-    "x-amz-checksum-",
-    "x-amz-copy-source-if-",
-    "x-amz-copy-source-range",
-    "x-amz-copy-source-server-side-encryption-",
-    "x-amz-date",
-    "x-amz-decoded-content-length",
-    "x-amz-if-match-",
-    "x-amz-max-parts",
-    "x-amz-meta-",
-    "x-amz-mp-object-size",
-    "x-amz-object-annotation-directive",
-    "x-amz-object-attributes",
-    "x-amz-optional-object-attributes",
-    "x-amz-part-number-marker",
-    "x-amz-request-payer",
-    "x-amz-sdk-checksum-algorithm",
-    "x-amz-server-side-encryption-",
-    "x-amz-te",
-    "x-amz-trailer",
-    "x-amz-transition-default-minimum-object-size",
-    "x-amz-user-agent",
-];
 /// The starts of names with which some stores act on other keys than the request's.
 const REFUSED: Names = &["x-amz-meta-snowball-", "x-amz-rename-", "x-minio-"];
 /// The starts of the names of stores' own headers, which they trust beside the store's key.
@@ -100,10 +34,10 @@ const VENDORS: Names = &[
     "x-seaweedfs-",
 ];
 
-/// The headers of a request, and those in its query.
+/// The headers of a request, and those in its query, before its operation is known.
 pub(super) struct Headers<'a> {
     request: &'a ProxiedRequest,
-    pub(super) from_query: Vec<(String, String)>,
+    from_query: Vec<(String, String)>,
 }
 
 impl<'a> Headers<'a> {
@@ -114,7 +48,7 @@ impl<'a> Headers<'a> {
         // a store that ignores it would take the body, which a policy for copies does not allow.
         // SDKs presign the checksum of an empty body for any upload.
         let has_checksum = query.get(CRC32).is_some_and(|value| value != "AAAAAA==");
-        let is_neutral = |name: &str| NEUTRAL.iter().any(|it| it.eq_ignore_ascii_case(name));
+        let is_neutral = |name: &str| NEUTRAL.iter().any(|it| it.name.eq_ignore_ascii_case(name));
         let is_header = |name: &str| {
             is_presigned
                 && name.to_ascii_lowercase().starts_with("x-amz-")
@@ -131,12 +65,8 @@ impl<'a> Headers<'a> {
                 Some(_) => return Err(Refusal::Header(name, "is repeated")),
             }
         }
-        headers.all().try_for_each(|(name, _)| check_name(name))?;
+        headers.all().try_for_each(|(_, (name, _))| check_name(name))?;
         Ok(headers)
-    }
-
-    pub(super) fn all(&self) -> impl Iterator<Item = &(String, String)> {
-        self.request.headers.iter().chain(&self.from_query)
     }
 
     pub(super) fn get(&self, name: &str) -> Result<Option<&str>, Refusal> {
@@ -144,57 +74,35 @@ impl<'a> Headers<'a> {
         Ok(self.request.header(name)?.or(in_query.map(|(_, value)| value.as_str())))
     }
 
-    pub(super) fn has(&self, start: &str) -> bool {
-        self.all().any(|(name, _)| name.starts_with(start))
-    }
-
-    /// Returns the further actions that the headers need.
-    pub(super) fn actions(&self, level: Level) -> impl Iterator<Item = &'static str> {
-        let table = match level {
-            Level::Service => &[],
-            Level::Bucket => BUCKET_ACTIONS,
-            Level::Object => OBJECT_ACTIONS,
-        };
-        table.iter().filter(|(start, _)| self.has(start)).map(|(_, action)| *action)
-    }
-
-    pub(super) fn condition_keys(&self) -> Result<Context, Refusal> {
-        let mut context = Context::new();
-        for name in CONDITIONS {
-            context.extend(self.get(name)?.map(|value| entry(format!("s3:{name}"), value)));
-        }
-        Ok(context)
-    }
-
-    /// Returns true if a header would give access to others than the bucket's owner.
-    pub(super) fn grant_access(&self) -> Result<bool, Refusal> {
-        let is_private = |acl| ["private", "bucket-owner-full-control"].contains(&acl);
-        Ok(self.has("x-amz-grant-") || !self.get("x-amz-acl")?.is_none_or(is_private))
-    }
-
-    /// Refuses the headers that must not reach the store beside the store's key.
-    pub(super) fn check_signable(&self) -> Result<(), Refusal> {
-        for (name, _) in self.all() {
-            let starts = BUCKET_ACTIONS.iter().chain(OBJECT_ACTIONS).map(|(start, _)| start);
-            let is_known = || {
-                let prefixes = HARMLESS.iter().filter(|it| it.ends_with('-'));
-                starts.chain(prefixes).any(|start| name.starts_with(start))
-                    || [CONDITIONS, HARMLESS, &REMOVED].iter().any(|all| all.contains(&&**name))
-            };
-            let normal = normal_name(name);
-            if (name.starts_with("x-amz-") && !is_known())
-                || VENDORS.iter().any(|start| normal.starts_with(start))
-            {
-                return Err(Refusal::Header(format!("{normal:.64}"), "has no rule"));
+    /// Returns the values of the headers that the operation declares.
+    pub(super) fn parse(&self, row: &Row, store: StoreKind) -> Result<Values, S3Refusal> {
+        let mut values = Values::default();
+        for (place, (name, text)) in self.all() {
+            match row.header(name) {
+                Some(input) if input.kind != Type::Line && values.has(name) => {
+                    return Err(Refusal::Header(name.clone(), "is repeated").into());
+                }
+                Some(input) => values.0.push(Value::parse(input, place, (name, text), store)?),
+                None if name.starts_with("x-amz-") || name == IF_MATCH || name == IF_NONE_MATCH => {
+                    let (name, operation) = (format!("{name:.64}"), row.name());
+                    return Err(S3Refusal::OtherHeader { name, operation });
+                }
+                None => {}
             }
         }
-        Ok(())
+        check_encryption(&values)?;
+        Ok(values)
+    }
+
+    fn all(&self) -> impl Iterator<Item = (Place, &(String, String))> {
+        let own = self.request.headers.iter().map(|header| (Place::Header, header));
+        own.chain(self.from_query.iter().map(|header| (Place::HeaderInQuery, header)))
     }
 }
 
 fn check_name(name: &str) -> Result<(), Refusal> {
     let normal = normal_name(name);
-    if let Some(start) = REFUSED.iter().find(|start| normal.starts_with(*start)) {
+    if let Some(start) = REFUSED.iter().chain(VENDORS).find(|start| normal.starts_with(*start)) {
         return Err(Refusal::Header(format!("{start}*"), "is not allowed"));
     }
     // A store may read `x-amz-grant_read` as the header that needs a permission.
@@ -202,4 +110,16 @@ fn check_name(name: &str) -> Result<(), Refusal> {
         return Err(Refusal::Header(normal, "has another spelling"));
     }
     Ok(())
+}
+
+/// AWS refuses these combinations. SeaweedFS encrypts nothing, or with another key.
+fn check_encryption(headers: &Values) -> Result<(), Refusal> {
+    let is_kms = headers.get(SSE).is_some_and(|method| method.starts_with("aws:kms"));
+    if headers.has(CUSTOMER_ALGORITHM) && headers.has(SSE) {
+        Err(Refusal::Header(SSE.to_owned(), "cannot stand beside a customer's key"))
+    } else if headers.get(KMS_KEY).is_some_and(|id| !id.is_empty()) && !is_kms {
+        Err(Refusal::Header(KMS_KEY.to_owned(), "needs the encryption `aws:kms`"))
+    } else {
+        Ok(())
+    }
 }

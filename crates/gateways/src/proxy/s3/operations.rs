@@ -1,39 +1,48 @@
-//! Every operation of S3, with its rule or the reason for its refusal.
+//! Every operation of S3 that has a rule, with its action, its parameters and its headers.
 //!
-//! **Invariants.** A query parameter can turn one call into another, so a call matches only if its
-//! row lists every parameter. A store can ignore a parameter that it does not know, so an operation
-//! has a row only if clients need it.
+//! **Invariants.** A parameter or a header can turn one call into another, so a call may have only
+//! those of its row. A store can ignore a parameter that it does not know, so an operation has a
+//! row only if clients need it.
 
-use super::{S3Refusal, target::Level};
-use crate::proxy::{
-    Refusal,
-    uri::{self, Query},
+use super::{
+    S3Refusal,
+    inputs::{
+        ATTRIBUTES, BUCKET_ACL, BYPASS, COMMON, COMPLETION, CUSTOMER_KEY, DIRECTIVES, DOWNLOAD,
+        ENCRYPTION, IF_ABORT, IF_DELETE, IF_READ, IF_WRITE, Input, Inputs, LIFECYCLE, LIST,
+        LIST_ATTRIBUTES, LIST_BUCKETS, LIST_PARTS, LIST_TYPE, LIST_UPLOADS, LIST_V2, LIST_VERSIONS,
+        LOCK_TOKEN, METADATA, NEUTRAL, NEW_BUCKET, NEW_OBJECT, NO_FORM, OBJECT_ACL, OWN_ACL,
+        PART_NUMBER, SELECT_TYPE, SOURCE, SOURCE_RANGE, UPLOAD_ID, VERSION_ID, flag,
+    },
+    refused,
+    target::Level,
 };
+use crate::proxy::uri::Query;
 
-pub(super) type Names = &'static [&'static str];
-
-/// The rule for the requests with one method and one set of parameters.
+/// The rule for one operation.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Row {
-    /// The operations' names in AWS's model, separated by spaces.
-    #[cfg_attr(not(test), expect(dead_code, reason = "the manual's table has them"))]
+    /// The operation's names in AWS's model, separated by spaces.
     pub(super) names: &'static str,
     pub(super) method: &'static str,
-    pub(super) required: Names,
-    pub(super) optional: Names,
+    /// The parameters that select the operation.
+    pub(super) required: Inputs,
+    optional: Inputs,
+    /// The groups of its headers, besides [`COMMON`].
+    headers: &'static [Inputs],
     /// The action on the current object, or on the bucket.
     pub(super) action: &'static str,
     /// The action for a request with `versionId`, if the operation takes one.
     pub(super) version_action: Option<&'static str>,
-    /// True if the proxy's own configuration may let the call reach a store that lacks it. See
-    /// [`Row::fallback`].
-    pub(super) may_fall_back: bool,
+    /// True if the header with a source selects the operation.
+    pub(super) copies: bool,
+    /// True if some stores lack the operation. See [`Row::fallback`].
+    may_fall_back: bool,
 }
 
 const fn row(
     names: &'static str,
     method: &'static str,
-    required: Names,
+    required: Inputs,
     action: &'static str,
 ) -> Row {
     Row {
@@ -41,8 +50,10 @@ const fn row(
         method,
         required,
         optional: &[],
+        headers: &[],
         action,
         version_action: None,
+        copies: false,
         may_fall_back: false,
     }
 }
@@ -51,35 +62,77 @@ const fn row(
 const fn rare(
     names: &'static str,
     method: &'static str,
-    required: Names,
+    required: Inputs,
     action: &'static str,
 ) -> Row {
     Row { may_fall_back: true, ..row(names, method, required, action) }
 }
 
+const fn copy(names: &'static str, required: Inputs) -> Row {
+    Row { copies: true, ..row(names, "PUT", required, "PutObject") }
+}
+
 impl Row {
-    const fn with(self, optional: Names) -> Self {
+    const fn with(self, optional: Inputs) -> Self {
         Self { optional, ..self }
+    }
+
+    const fn headers(self, headers: &'static [Inputs]) -> Self {
+        Self { headers, ..self }
     }
 
     const fn versioned(self, action: &'static str) -> Self {
         Self { version_action: Some(action), ..self }
     }
 
+    /// Returns the operation's current name.
+    pub(super) fn name(&self) -> &'static str {
+        self.names.rsplit(' ').next().unwrap_or_default()
+    }
+
+    /// Returns the first parameter that selects the operation, or nothing for a bare one.
+    pub(super) fn subresource(&self) -> &'static str {
+        self.required.first().map_or("", |input| input.name)
+    }
+
     /// Returns true for `GetObject` and `HeadObject`.
     pub(super) fn is_download(&self) -> bool {
-        self.optional == READ
+        self.action == "GetObject" && self.required.is_empty()
+    }
+
+    /// Returns true for the parts of a multipart upload, and for its completion.
+    pub(super) fn continues_upload(&self) -> bool {
+        self.action == "PutObject" && self.subresource() == UPLOAD_ID.name
+    }
+
+    /// Returns true if the operation makes an object appear.
+    pub(super) fn creates_object(&self) -> bool {
+        self.action == "PutObject" && (self.required.is_empty() || self.required == [UPLOAD_ID])
     }
 
     /// Returns the row of the call that a store runs if it ignores this row's parameters.
     pub(super) fn fallback(&self, level: Level) -> Option<&'static Self> {
-        let is_bare = |row: &&Self| row.method == self.method && row.required.is_empty();
+        let is_bare =
+            |row: &&Self| row.method == self.method && row.required.is_empty() && !row.copies;
         rows(level).iter().find(is_bare).filter(|_| self.may_fall_back)
     }
 
-    fn lists(&self, name: &str) -> bool {
-        [self.required, self.optional, NEUTRAL].iter().any(|all| all.contains(&name))
-            || (name == "versionId" && self.version_action.is_some())
+    /// Returns the operation's own parameters, which the store gets.
+    pub(super) fn parameters(&self) -> impl Iterator<Item = &'static Input> + use<> {
+        self.required.iter().chain(self.optional).chain(self.version_action.and(Some(&VERSION_ID)))
+    }
+
+    /// Returns the operation's own headers.
+    pub(super) fn own_headers(&self) -> impl Iterator<Item = &'static Input> + use<> {
+        self.headers.iter().copied().flatten()
+    }
+
+    pub(super) fn parameter(&self, name: &str) -> Option<&'static Input> {
+        self.parameters().chain(NEUTRAL).find(|input| input.name == name)
+    }
+
+    pub(super) fn header(&self, name: &str) -> Option<&'static Input> {
+        self.own_headers().chain(COMMON).find(|input| input.covers(name))
     }
 }
 
@@ -87,178 +140,109 @@ const SERVICE: &[Row] = &[row("ListBuckets", "GET", &[], "ListAllMyBuckets").wit
 
 const BUCKET: &[Row] = &[
     row("HeadBucket", "HEAD", &[], "ListBucket"),
-    row("ListObjects ListObjectsV2", "GET", &[], "ListBucket").with(LIST),
-    row("ListObjectVersions", "GET", &["versions"], "ListBucketVersions").with(LIST),
-    row("ListMultipartUploads", "GET", &["uploads"], "ListBucketMultipartUploads").with(LIST),
-    row("CreateBucket", "PUT", &[], "CreateBucket"),
+    row("ListObjects", "GET", &[], "ListBucket").with(LIST).headers(&[LIST_ATTRIBUTES]),
+    row("ListObjectsV2", "GET", &[LIST_TYPE], "ListBucket")
+        .with(LIST_V2)
+        .headers(&[LIST_ATTRIBUTES]),
+    row("ListObjectVersions", "GET", &[flag("versions")], "ListBucketVersions")
+        .with(LIST_VERSIONS)
+        .headers(&[LIST_ATTRIBUTES]),
+    row("ListMultipartUploads", "GET", &[flag("uploads")], "ListBucketMultipartUploads")
+        .with(LIST_UPLOADS),
+    row("CreateBucket", "PUT", &[], "CreateBucket").headers(&[NEW_BUCKET, BUCKET_ACL]),
     row("DeleteBucket", "DELETE", &[], "DeleteBucket"),
-    row("DeleteObjects", "POST", &["delete"], "DeleteObject"),
-    row("GetBucketLocation", "GET", &["location"], "GetBucketLocation"),
-    row("GetBucketPolicy", "GET", &["policy"], "GetBucketPolicy"),
-    row("GetBucketAcl", "GET", &["acl"], "GetBucketAcl"),
-    rare("PutBucketAcl", "PUT", &["acl"], "PutBucketAcl"),
-    row("GetBucketVersioning", "GET", &["versioning"], "GetBucketVersioning"),
-    row("PutBucketVersioning", "PUT", &["versioning"], "PutBucketVersioning"),
-    row("GetBucketTagging", "GET", &["tagging"], "GetBucketTagging"),
-    rare("PutBucketTagging", "PUT", &["tagging"], "PutBucketTagging"),
-    rare("DeleteBucketTagging", "DELETE", &["tagging"], "PutBucketTagging"),
-    rare("GetBucketCors", "GET", &["cors"], "GetBucketCORS"),
-    rare("PutBucketCors", "PUT", &["cors"], "PutBucketCORS"),
-    rare("DeleteBucketCors", "DELETE", &["cors"], "PutBucketCORS"),
-    rare(GET_LIFECYCLE, "GET", &["lifecycle"], "GetLifecycleConfiguration"),
-    rare(PUT_LIFECYCLE, "PUT", &["lifecycle"], "PutLifecycleConfiguration"),
-    rare("DeleteBucketLifecycle", "DELETE", &["lifecycle"], "PutLifecycleConfiguration"),
-    rare("GetBucketEncryption", "GET", &["encryption"], "GetEncryptionConfiguration"),
-    rare("PutBucketEncryption", "PUT", &["encryption"], "PutEncryptionConfiguration"),
-    rare("DeleteBucketEncryption", "DELETE", &["encryption"], "PutEncryptionConfiguration"),
-    rare("GetObjectLockConfiguration", "GET", &["object-lock"], "GetBucketObjectLockConfiguration"),
-    rare("PutObjectLockConfiguration", "PUT", &["object-lock"], "PutBucketObjectLockConfiguration"),
+    row("DeleteObjects", "POST", &[flag("delete")], "DeleteObject").headers(&[BYPASS, NO_FORM]),
+    row("GetBucketLocation", "GET", &[flag("location")], "GetBucketLocation"),
+    row("GetBucketPolicy", "GET", &[flag("policy")], "GetBucketPolicy"),
+    rare("GetBucketAcl", "GET", &[flag("acl")], "GetBucketAcl"),
+    rare("PutBucketAcl", "PUT", &[flag("acl")], "PutBucketAcl").headers(&[OWN_ACL]),
+    row("GetBucketVersioning", "GET", &[flag("versioning")], "GetBucketVersioning"),
+    row("PutBucketVersioning", "PUT", &[flag("versioning")], "PutBucketVersioning"),
+    rare("GetBucketTagging", "GET", &[flag("tagging")], "GetBucketTagging"),
+    rare("PutBucketTagging", "PUT", &[flag("tagging")], "PutBucketTagging"),
+    rare("DeleteBucketTagging", "DELETE", &[flag("tagging")], "PutBucketTagging"),
+    rare("GetBucketCors", "GET", &[flag("cors")], "GetBucketCORS"),
+    rare("PutBucketCors", "PUT", &[flag("cors")], "PutBucketCORS"),
+    rare("DeleteBucketCors", "DELETE", &[flag("cors")], "PutBucketCORS"),
+    rare(GET_LIFECYCLE, "GET", &[flag("lifecycle")], "GetLifecycleConfiguration"),
+    rare(PUT_LIFECYCLE, "PUT", &[flag("lifecycle")], "PutLifecycleConfiguration")
+        .headers(&[LIFECYCLE]),
+    rare("DeleteBucketLifecycle", "DELETE", &[flag("lifecycle")], "PutLifecycleConfiguration"),
+    rare("GetBucketEncryption", "GET", &[flag("encryption")], "GetEncryptionConfiguration"),
+    rare("PutBucketEncryption", "PUT", &[flag("encryption")], "PutEncryptionConfiguration"),
+    rare("DeleteBucketEncryption", "DELETE", &[flag("encryption")], "PutEncryptionConfiguration"),
+    rare(GET_LOCK, "GET", &[flag("object-lock")], "GetBucketObjectLockConfiguration"),
+    rare(PUT_LOCK, "PUT", &[flag("object-lock")], "PutBucketObjectLockConfiguration")
+        .headers(&[LOCK_TOKEN]),
 ];
 const GET_LIFECYCLE: &str = "GetBucketLifecycle GetBucketLifecycleConfiguration";
 const PUT_LIFECYCLE: &str = "PutBucketLifecycle PutBucketLifecycleConfiguration";
+const GET_LOCK: &str = "GetObjectLockConfiguration";
+const PUT_LOCK: &str = "PutObjectLockConfiguration";
 
-pub(super) const GET_OBJECT: Row =
-    row("GetObject", "GET", &[], "GetObject").with(READ).versioned("GetObjectVersion");
+pub(super) const GET_OBJECT: Row = row("GetObject", "GET", &[], "GetObject")
+    .with(DOWNLOAD)
+    .headers(&[IF_READ, CUSTOMER_KEY])
+    .versioned("GetObjectVersion");
+pub(super) const DELETE_OBJECT: Row = row("DeleteObject", "DELETE", &[], "DeleteObject")
+    .headers(&[IF_DELETE, BYPASS])
+    .versioned("DeleteObjectVersion");
+const UPLOAD: &[Inputs] = &[NEW_OBJECT, METADATA, OBJECT_ACL, ENCRYPTION, CUSTOMER_KEY, IF_WRITE];
+const COPY: &[Inputs] =
+    &[SOURCE, DIRECTIVES, NEW_OBJECT, METADATA, OBJECT_ACL, ENCRYPTION, CUSTOMER_KEY, IF_WRITE];
 
+/// A copy stands before the upload with the same parameters.
 const OBJECT: &[Row] = &[
     GET_OBJECT,
     Row { names: "HeadObject", method: "HEAD", ..GET_OBJECT },
-    row("GetObjectAttributes", "GET", &["attributes"], "GetObject").versioned("GetObjectVersion"),
-    rare("SelectObjectContent", "POST", &["select", "select-type"], "GetObject"),
-    row("PutObject CopyObject", "PUT", &[], "PutObject"),
-    row("DeleteObject", "DELETE", &[], "DeleteObject").versioned("DeleteObjectVersion"),
-    row("CreateMultipartUpload", "POST", &["uploads"], "PutObject"),
-    row("UploadPart UploadPartCopy", "PUT", &["uploadId", "partNumber"], "PutObject"),
-    row("CompleteMultipartUpload", "POST", &["uploadId"], "PutObject"),
-    row("AbortMultipartUpload", "DELETE", &["uploadId"], "AbortMultipartUpload"),
-    row("ListParts", "GET", &["uploadId"], "ListMultipartUploadParts").with(LIST_PARTS),
-    row("GetObjectAcl", "GET", &["acl"], "GetObjectAcl").versioned("GetObjectVersionAcl"),
-    row("PutObjectAcl", "PUT", &["acl"], "PutObjectAcl").versioned("PutObjectVersionAcl"),
-    row("GetObjectTagging", "GET", &["tagging"], "GetObjectTagging")
+    row("GetObjectAttributes", "GET", &[flag("attributes")], "GetObject")
+        .headers(&[ATTRIBUTES, IF_READ, CUSTOMER_KEY])
+        .versioned("GetObjectVersion"),
+    row("SelectObjectContent", "POST", &[flag("select"), SELECT_TYPE], "GetObject")
+        .headers(&[CUSTOMER_KEY, NO_FORM]),
+    copy("CopyObject", &[]).headers(COPY),
+    row("PutObject", "PUT", &[], "PutObject").headers(UPLOAD),
+    DELETE_OBJECT,
+    // MinIO's SDKs send an upload's preconditions with its first call too, and its metadata and
+    // encryption with its last.
+    row("CreateMultipartUpload", "POST", &[flag("uploads")], "PutObject").headers(UPLOAD),
+    row("CompleteMultipartUpload", "POST", &[UPLOAD_ID], "PutObject").headers(&[
+        COMPLETION,
+        IF_WRITE,
+        METADATA,
+        ENCRYPTION,
+        CUSTOMER_KEY,
+    ]),
+    copy("UploadPartCopy", &[UPLOAD_ID, PART_NUMBER]).headers(&[
+        SOURCE,
+        SOURCE_RANGE,
+        CUSTOMER_KEY,
+    ]),
+    row("UploadPart", "PUT", &[UPLOAD_ID, PART_NUMBER], "PutObject").headers(&[CUSTOMER_KEY]),
+    row("AbortMultipartUpload", "DELETE", &[UPLOAD_ID], "AbortMultipartUpload")
+        .headers(&[IF_ABORT]),
+    row("ListParts", "GET", &[UPLOAD_ID], "ListMultipartUploadParts")
+        .with(LIST_PARTS)
+        .headers(&[CUSTOMER_KEY]),
+    rare("GetObjectAcl", "GET", &[flag("acl")], "GetObjectAcl").versioned("GetObjectVersionAcl"),
+    rare("PutObjectAcl", "PUT", &[flag("acl")], "PutObjectAcl")
+        .headers(&[OWN_ACL])
+        .versioned("PutObjectVersionAcl"),
+    rare("GetObjectTagging", "GET", &[flag("tagging")], "GetObjectTagging")
         .versioned("GetObjectVersionTagging"),
-    row("PutObjectTagging", "PUT", &["tagging"], "PutObjectTagging")
+    rare("PutObjectTagging", "PUT", &[flag("tagging")], "PutObjectTagging")
         .versioned("PutObjectVersionTagging"),
-    row("DeleteObjectTagging", "DELETE", &["tagging"], "DeleteObjectTagging")
+    rare("DeleteObjectTagging", "DELETE", &[flag("tagging")], "DeleteObjectTagging")
         .versioned("DeleteObjectVersionTagging"),
-    rare("GetObjectRetention", "GET", &["retention"], "GetObjectRetention")
+    rare("GetObjectRetention", "GET", &[flag("retention")], "GetObjectRetention")
         .versioned("GetObjectRetention"),
-    rare("PutObjectRetention", "PUT", &["retention"], "PutObjectRetention")
+    rare("PutObjectRetention", "PUT", &[flag("retention")], "PutObjectRetention")
+        .headers(&[BYPASS])
         .versioned("PutObjectRetention"),
-    rare("GetObjectLegalHold", "GET", &["legal-hold"], "GetObjectLegalHold")
+    rare("GetObjectLegalHold", "GET", &[flag("legal-hold")], "GetObjectLegalHold")
         .versioned("GetObjectLegalHold"),
-    rare("PutObjectLegalHold", "PUT", &["legal-hold"], "PutObjectLegalHold")
+    rare("PutObjectLegalHold", "PUT", &[flag("legal-hold")], "PutObjectLegalHold")
         .versioned("PutObjectLegalHold"),
-];
-
-/// A reason, and the operations that it refuses, under the parameter that selects them.
-pub(super) type Refused = (&'static str, &'static [(&'static str, &'static str)]);
-
-pub(super) const REFUSED: &[Refused] = &[
-    (
-        "Writ's policies alone decide on access, and the store must grant none",
-        &[
-            ("policy", "PutBucketPolicy DeleteBucketPolicy"),
-            ("policyStatus", "GetBucketPolicyStatus"),
-            ("publicAccessBlock", "GetPublicAccessBlock PutPublicAccessBlock"),
-            ("publicAccessBlock", "DeletePublicAccessBlock"),
-            ("ownershipControls", "GetBucketOwnershipControls PutBucketOwnershipControls"),
-            ("ownershipControls", "DeleteBucketOwnershipControls"),
-            ("abac", "GetBucketAbac PutBucketAbac"),
-            ("website", "GetBucketWebsite PutBucketWebsite DeleteBucketWebsite"),
-            ("session", "CreateSession"),
-            ("torrent", "GetObjectTorrent"),
-        ],
-    ),
-    (
-        "the store would send objects or their names to a place that Writ has not checked",
-        &[
-            ("replication", "GetBucketReplication PutBucketReplication DeleteBucketReplication"),
-            ("notification", "GetBucketNotification GetBucketNotificationConfiguration"),
-            ("notification", "PutBucketNotification PutBucketNotificationConfiguration"),
-            ("logging", "GetBucketLogging PutBucketLogging"),
-            ("analytics", "GetBucketAnalyticsConfiguration ListBucketAnalyticsConfigurations"),
-            ("analytics", "PutBucketAnalyticsConfiguration DeleteBucketAnalyticsConfiguration"),
-            ("inventory", "GetBucketInventoryConfiguration ListBucketInventoryConfigurations"),
-            ("inventory", "PutBucketInventoryConfiguration DeleteBucketInventoryConfiguration"),
-            ("metadataConfiguration", "CreateBucketMetadataConfiguration"),
-            ("metadataConfiguration", "GetBucketMetadataConfiguration"),
-            ("metadataConfiguration", "DeleteBucketMetadataConfiguration"),
-            ("metadataTable", "CreateBucketMetadataTableConfiguration"),
-            ("metadataTable", "GetBucketMetadataTableConfiguration"),
-            ("metadataTable", "DeleteBucketMetadataTableConfiguration"),
-            ("metadataAnnotationTable", "UpdateBucketMetadataAnnotationTableConfiguration"),
-            ("metadataInventoryTable", "UpdateBucketMetadataInventoryTableConfiguration"),
-            ("metadataJournalTable", "UpdateBucketMetadataJournalTableConfiguration"),
-            ("restore", "RestoreObject"),
-            ("renameObject", "RenameObject"),
-        ],
-    ),
-    (
-        AWS_ONLY,
-        &[
-            ("accelerate", "GetBucketAccelerateConfiguration PutBucketAccelerateConfiguration"),
-            ("requestPayment", "GetBucketRequestPayment PutBucketRequestPayment"),
-            ("metrics", "GetBucketMetricsConfiguration ListBucketMetricsConfigurations"),
-            ("metrics", "PutBucketMetricsConfiguration DeleteBucketMetricsConfiguration"),
-            ("intelligent-tiering", "GetBucketIntelligentTieringConfiguration"),
-            ("intelligent-tiering", "ListBucketIntelligentTieringConfigurations"),
-            ("intelligent-tiering", "PutBucketIntelligentTieringConfiguration"),
-            ("intelligent-tiering", "DeleteBucketIntelligentTieringConfiguration"),
-            ("default-storage-class", "GetBucketDefaultStorageClass PutBucketDefaultStorageClass"),
-            ("annotation", "GetObjectAnnotation ListObjectAnnotations"),
-            ("annotation", "PutObjectAnnotation DeleteObjectAnnotation"),
-            ("encryption", "UpdateObjectEncryption"),
-            ("part", "GetPart"),
-            ("max-directory-buckets", "ListDirectoryBuckets"),
-            (OBJECT_LAMBDA, OBJECT_LAMBDA),
-        ],
-    ),
-];
-const AWS_ONLY: &str = "it is a feature of AWS, and another store could take it for another call";
-/// This operation has a path in place of a parameter.
-const OBJECT_LAMBDA: &str = "WriteGetObjectResponse";
-
-const LIST_BUCKETS: Names = &["bucket-region", "continuation-token", "max-buckets", "prefix"];
-const LIST_PARTS: Names = &["max-parts", "part-number-marker"];
-const LIST: Names = &[
-    "continuation-token",
-    "delimiter",
-    "encoding-type",
-    "fetch-owner",
-    "key-marker",
-    "list-type",
-    "marker",
-    "max-keys",
-    "max-uploads",
-    "prefix",
-    "start-after",
-    "upload-id-marker",
-    "version-id-marker",
-];
-const READ: Names = &[
-    "partNumber",
-    "response-cache-control",
-    "response-content-disposition",
-    "response-content-encoding",
-    "response-content-language",
-    "response-content-type",
-    "response-expires",
-];
-/// Parameters that SDKs add to any call.
-pub(super) const NEUTRAL: Names = &[
-    "X-Amz-Algorithm",
-    "X-Amz-Content-Sha256",
-    "X-Amz-Credential",
-    "X-Amz-Date",
-    "X-Amz-Expires",
-    "X-Amz-Security-Token",
-    "X-Amz-Signature",
-    "X-Amz-SignedHeaders",
-    "X-Amz-Checksum-Mode",
-    "x-amz-checksum-crc32",
-    "x-amz-checksum-mode",
-    "x-amz-sdk-checksum-algorithm",
-    "x-id",
 ];
 
 pub(super) fn rows(level: Level) -> &'static [Row] {
@@ -273,32 +257,35 @@ pub(super) fn all_rows() -> impl Iterator<Item = &'static Row> {
     [SERVICE, BUCKET, OBJECT].into_iter().flatten()
 }
 
+/// Returns every declaration of a parameter or a header, many of them several times.
+pub(super) fn all_inputs() -> impl Iterator<Item = &'static Input> {
+    all_rows().flat_map(|row| row.parameters().chain(row.own_headers())).chain(COMMON)
+}
+
 /// Returns true if a parameter means something to S3.
 pub(super) fn is_known(name: &str) -> bool {
     name.to_ascii_lowercase().starts_with("x-amz-")
-        || all_rows().any(|row| row.lists(name))
-        || refusal(name).is_some()
+        || name == "x-id"
+        || all_rows().flat_map(Row::parameters).any(|input| input.name == name)
+        || refused::reason(name).is_some()
 }
 
-/// Refuses the one operation whose path names no bucket.
-pub(super) fn check_path(path: &str) -> Result<(), S3Refusal> {
-    if path != OBJECT_LAMBDA {
-        return Ok(());
-    }
-    Err(S3Refusal::Operation { call: format!("/{path}"), reason: AWS_ONLY })
-}
-
-pub(super) fn find(level: Level, method: &str, query: &Query) -> Result<&'static Row, S3Refusal> {
-    for id in ["uploadId", "versionId", "partNumber"].into_iter().filter_map(|it| query.get(it)) {
-        check_id(id)?;
-    }
+/// Returns the operation that has exactly these parameters. `has_source` is true for a request
+/// that names the source of a copy.
+pub(super) fn find(
+    level: Level,
+    method: &str,
+    query: &Query,
+    has_source: bool,
+) -> Result<&'static Row, S3Refusal> {
     let matches = |row: &&Row| {
         row.method == method
-            && row.required.iter().all(|name| query.get(name).is_some())
-            && query.names().all(|name| row.lists(name))
+            && (has_source || !row.copies)
+            && row.required.iter().all(|input| query.get(input.name).is_some())
+            && query.names().all(|name| row.parameter(name).is_some())
     };
     rows(level).iter().find(matches).ok_or_else(|| {
-        let listed = query.names().find_map(|name| Some((name, refusal(name)?)));
+        let listed = query.names().find_map(|name| Some((name, refused::reason(name)?)));
         let unknown = query.names().find(|name| !is_known(name));
         let (name, reason) = match (listed, unknown) {
             (Some(listed), _) => listed,
@@ -311,19 +298,4 @@ pub(super) fn find(level: Level, method: &str, query: &Query) -> Result<&'static
         let mark = if name.is_empty() { "" } else { " ?" };
         S3Refusal::Operation { call: format!("{method:.32}{mark}{name:.64}"), reason }
     })
-}
-
-/// Refuses the id of a version or an upload that could lead a store to another object.
-pub(super) fn check_id(id: &str) -> Result<(), Refusal> {
-    // A store may ignore an empty id: aborting an upload would then delete the object.
-    if id.is_empty() {
-        return Err(Refusal::Ambiguous("an empty id"));
-    }
-    // SeaweedFS makes a file's path of an id.
-    uri::check_dots(id)
-}
-
-fn refusal(parameter: &str) -> Option<&'static str> {
-    let lists = |(_, calls): &&Refused| calls.iter().any(|(name, _)| *name == parameter);
-    REFUSED.iter().find(lists).map(|(reason, _)| *reason)
 }

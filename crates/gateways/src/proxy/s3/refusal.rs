@@ -20,6 +20,41 @@ pub enum S3Refusal {
         /// The reason.
         reason: &'static str,
     },
+    /// A parameter's value does not have its type.
+    #[error("parameter `{name}` must be {expected}")]
+    ParameterValue {
+        /// The parameter.
+        name: String,
+        /// Its type.
+        expected: String,
+    },
+    /// A header's value does not have its type.
+    #[error("header `{name}` must be {expected}")]
+    HeaderValue {
+        /// The header.
+        name: String,
+        /// Its type.
+        expected: String,
+    },
+    /// The operation does not declare this header.
+    #[error("header `{name}` has no rule for {operation}")]
+    OtherHeader {
+        /// The header.
+        name: String,
+        /// The operation.
+        operation: &'static str,
+    },
+    /// The policies deny a call that has a second reading.
+    #[error("the store may ignore `{inputs}`, so no condition can rely on that: {denial}")]
+    Unenforced {
+        /// The parameters and headers that the store may ignore.
+        inputs: String,
+        /// The denial.
+        denial: Box<Refusal>,
+    },
+    /// The store would keep the object in the clear.
+    #[error("the store ignores `x-amz-server-side-encryption`: encrypt with a key of your own")]
+    NoEncryption,
     /// No account owns the bucket.
     #[error("bucket `{0}` has no owner in `gateways.s3_buckets`")]
     Unmapped(String),
@@ -40,8 +75,8 @@ pub enum S3Refusal {
     SignedChunks,
     /// The store would accept another body than the client signed.
     #[error(
-        "the store verifies the signed hash of at most 10 MiB: send Content-MD5, or upload in \
-         smaller parts (s3cmd --multipart-chunk-size-mb=10)"
+        "the store verifies the signed hash of at most 10 MiB: sign and send Content-MD5, or \
+         upload in smaller parts (s3cmd --multipart-chunk-size-mb=10)"
     )]
     UnverifiedBody,
     /// The URL has a signature of version 2.
@@ -54,7 +89,12 @@ impl S3Refusal {
     pub fn code(&self) -> (u16, &str) {
         match self {
             Self::Request(refusal) => refusal.code(S3),
-            Self::Operation { .. } | Self::SignedChunks => (501, "NotImplemented"),
+            Self::Unenforced { denial, .. } => denial.code(S3),
+            Self::ParameterValue { .. } => (403, "InvalidURI"),
+            Self::HeaderValue { .. } | Self::OtherHeader { .. } => (403, "InvalidRequest"),
+            Self::Operation { .. } | Self::SignedChunks | Self::NoEncryption => {
+                (501, "NotImplemented")
+            }
             Self::Unmapped(_) | Self::Reserved(_) | Self::OtherOwner(_) => (403, "AccessDenied"),
             Self::Acl(_) => (400, "AccessControlListNotSupported"),
             Self::BucketTags => (400, "UnsupportedArgument"),
@@ -72,12 +112,17 @@ impl S3Refusal {
     pub fn into_shared(self) -> Refusal {
         match self {
             Self::Request(refusal) => refusal,
+            Self::Unenforced { denial, .. } => *denial,
+            Self::ParameterValue { .. } => Refusal::Ambiguous("a parameter with an invalid value"),
+            Self::HeaderValue { name, .. } => Refusal::Header(name, "has an invalid value"),
+            Self::OtherHeader { name, .. } => Refusal::Header(name, "has no rule"),
             Self::Operation { .. }
             | Self::Unmapped(_)
             | Self::Reserved(_)
             | Self::OtherOwner(_)
             | Self::Acl(_)
             | Self::BucketTags
+            | Self::NoEncryption
             | Self::SignedChunks
             | Self::UnverifiedBody
             | Self::SignatureVersion2 => Refusal::NoRoute,

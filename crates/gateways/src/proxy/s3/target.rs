@@ -13,6 +13,8 @@ use super::habits::{INTERNAL, StoreKind, VERSIONS, is_internal};
 use crate::proxy::{Refusal, Refusal::Ambiguous, uri, within};
 
 const KEY_BYTES_MAX: usize = 1024;
+/// S3's limit. Garage takes a name of 64 hex digits for the id of another bucket.
+const BUCKET_BYTES_MAX: usize = 63;
 const ARN_PREFIX: &str = "arn:aws:s3:::";
 
 /// A host name of the store: `NAME` for path-style requests, `*.NAME` for virtual-hosted buckets.
@@ -112,6 +114,7 @@ impl Target {
         if !path.is_empty() && !is_dns_name(bucket) {
             return Err(Ambiguous("an invalid bucket name"));
         }
+        within("bucket", bucket, BUCKET_BYTES_MAX)?;
         check_key(key, kind)?;
         within("key", key, KEY_BYTES_MAX)?;
         if store.is_some() && key.split('/').any(|segment| is_internal(kind, segment)) {

@@ -6,7 +6,7 @@ use aws_api::{
     ApiError,
     sigv4::{AuthError, ClientRequest},
 };
-use gateways::proxy::{Next, Refusal as ClientRefusal, Reply, S3, S3Call, UPLOAD_KEYS};
+use gateways::proxy::{Next, Refusal as ClientRefusal, Reply, S3, S3Call, S3Refusal, UPLOAD_KEYS};
 use identity::sts::web_identity::bearer::ANONYMOUS;
 use model::AccountId;
 use node::Node;
@@ -34,10 +34,12 @@ impl ProxyChecks {
                 return Ok(Reply::error(S3, 403, "GatewayNotAuthorized", message));
             }
         }
-        let S3Call { routed, unknown_keys, emptied, next, .. } =
+        let S3Call { routed, unknown_keys, unenforced, emptied, next, .. } =
             rules.s3.resolve(&asked.request)?;
-        let Allowed { reply, account, mut checks } =
-            self.authorize(asked, routed, unknown_keys).await?;
+        let Allowed { reply, account, mut checks } = self
+            .authorize(asked, routed, unknown_keys)
+            .await
+            .map_err(|it| explain(it, &unenforced))?;
         if let Some((prefix, check)) = emptied.zip(checks.pop()) {
             Box::pin(self.may_delete_all(gateway, check, &prefix)).await?;
         }
@@ -87,6 +89,17 @@ impl ProxyChecks {
     }
 }
 
+/// Tells a denied client which of its inputs the store may ignore.
+fn explain(failure: Failure, unenforced: &[&str]) -> Failure {
+    match failure {
+        Failure::Client(denial @ ClientRefusal::Denied { .. }) if !unenforced.is_empty() => {
+            S3Refusal::Unenforced { inputs: unenforced.join("`, `"), denial: Box::new(denial) }
+                .into()
+        }
+        Failure::Client(_) | Failure::S3(_) | Failure::Store(_) | Failure::Gateway(_) => failure,
+    }
+}
+
 /// An S3 ARN names no account, so the check gets the bucket's owner.
 pub(super) fn add_owner(check: &mut Check, owner: Option<AccountId>, gateway: &Requester) {
     if let Some(account) = owner.filter(|_| check.action.starts_with("s3:")) {
@@ -103,9 +116,16 @@ pub(super) async fn assume_upload_headers(
     gateway: &Requester,
     check: &mut Check,
 ) -> Result<(), Refusal> {
+    // Each part repeats a customer's key. SeaweedFS stores a part without it in the clear.
+    let is_part = |(key, values): &(String, Vec<String>)| {
+        key == "s3:ObjectCreationOperation" && *values == ["false"]
+    };
+    let is_part = check.context.iter().any(is_part);
     let is_omitted = |Change { key, found, wanted: _ }: &Change| {
         let key = key.to_ascii_lowercase();
-        found.is_none() && UPLOAD_KEYS.iter().any(|start| key.starts_with(start))
+        found.is_none()
+            && UPLOAD_KEYS.iter().any(|start| key.starts_with(start))
+            && !(is_part && key.ends_with("-customer-algorithm"))
     };
     let misses = checks.near_misses(gateway, check).await?;
     let miss = misses.into_iter().find(|miss| miss.changes.iter().all(is_omitted));
