@@ -360,14 +360,14 @@ def test_the_gateway_needs_permission_and_a_valid_key(site, ada, name):
     [
         ("aws:RequestedRegion", "us-east-1", 403),
         ("s3:authType", "REST-HEADER", 403),
-        ("s3:x-amz-grant-read", "all", 403),
-        ("s3:x-amz-grant-read", "other", 200),
+        ("s3:if-match", "all", 403),
+        ("s3:if-match", "other", 200),
         ("s3:ExistingObjectTag/class", "secret", 403),
     ],
 )
 def test_a_deny_on_an_s3_condition_key_applies(site, key, value, status):
     user = site.user(value, allow("s3:*"), deny("s3:*", Condition={"StringEquals": {key: value}}))
-    own = {"x-amz-grant-read": "all", "X-Amz-Content-SHA256": "UNSIGNED-PAYLOAD"}
+    own = {"If-Match": "all", "X-Amz-Content-SHA256": "UNSIGNED-PAYLOAD"}
     headers = sign(user.credentials, 9000, "GET", "/orders/1", "s3", headers=own) | FORWARDED
     headers |= {"X-Forwarded-Host": "127.0.0.1:9000", "X-Writ-Gateway-Key": site.gateway.api_key}
     assert send(site.replica.port, "GET", "/v1/forward-auth/s3", headers).status == status

@@ -185,19 +185,17 @@ def test_dot_files_are_listed_and_metadata_may_have_an_underscore(s3):
         ),
     ],
 )
-def test_a_demand_for_encryption_applies_to_the_start_of_a_multipart_upload(
-    example, s3, tmp_path, wanted, arguments
+def test_no_upload_meets_a_demand_for_encryption_that_the_store_may_ignore(
+    example, wanted, arguments
 ):
     denials = [
         deny("s3:PutObject", Condition={"StringNotEquals": {k: v}}) for k, v in wanted.items()
     ]
     name = f"encrypted-{len(wanted)}"
     client = example.client(example.site.user(name, allow("s3:*"), *denials))
-    assert error_code(client.create_multipart_upload, Bucket="data", Key=name) == "AccessDenied"
-    assert error_code(client.put_object, Bucket="data", Key=name) == "AccessDenied"
-    (tmp_path / "large").write_bytes(os.urandom(18 << 20))
-    client.upload_file(tmp_path / "large", "data", name, ExtraArgs=arguments)
-    assert s3.head_object(Bucket="data", Key=name)["ContentLength"] == 18 << 20
+    for call in client.create_multipart_upload, client.put_object:
+        for given in {}, arguments:
+            assert error_code(call, Bucket="data", Key=name, **given) == "AccessDenied"
 
 
 def test_a_later_part_still_needs_the_other_conditions(example, s3):

@@ -319,6 +319,10 @@ def test_a_policy_may_demand_a_tag(gateway, tmp_path):
     statements = allow("s3:PutObject*", Condition=team), deny("s3:*", Condition=only)
     s3 = gateway.client(gateway.user("tagger", *statements))
     target = {"Bucket": "data", "Key": "tagged"}
+    # Garage would store the object without its tags.
+    if gateway.store == "garage":
+        assert error_code(s3.put_object, **target, Tagging="team=a%20b") == "AccessDenied"
+        return
     s3.put_object(**target, Tagging="team=a%20b")
     for tags in "", "team=b", "team=a+b&more=1", "team=a+b&TEAM=b":
         assert error_code(s3.put_object, **target, Tagging=tags) == "AccessDenied"
@@ -326,9 +330,7 @@ def test_a_policy_may_demand_a_tag(gateway, tmp_path):
     s3.upload_file(tmp_path / "parts", **target, ExtraArgs={"Tagging": "team=a%20b"})
     other = {"TagSet": [{"Key": "team", "Value": "b"}]}
     assert error_code(s3.put_object_tagging, **target, Tagging=other) == "AccessDenied"
-    # Garage has no tags.
-    if gateway.store != "garage":
-        s3.put_object_tagging(**target, Tagging={"TagSet": [{"Key": "team", "Value": "a b"}]})
+    s3.put_object_tagging(**target, Tagging={"TagSet": [{"Key": "team", "Value": "a b"}]})
 
 
 def test_sts_at_the_same_endpoint_limits_a_session_to_a_prefix(gateway):

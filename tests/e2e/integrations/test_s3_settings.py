@@ -5,7 +5,7 @@ import subprocess
 import boto3
 import pytest
 from support.cluster import COMMAND_SECONDS, START_SECONDS, binary, eventually
-from support.gateways import allow, bearer, document, open_site, send
+from support.gateways import allow, bearer, deny, document, open_site, send
 from support.servers import ACCOUNT
 
 OTHER = "210987654321"
@@ -50,10 +50,26 @@ def test_a_preflight_passes(site):
     assert ask(site, "OPTIONS", "/b/k", preflight) == "passes"
 
 
-def test_a_policy_sees_the_tags_of_an_upload(site):
+def test_the_tags_of_an_upload_can_deny_but_not_allow(site):
+    """The store is unknown, so it may drop them."""
     team = {"StringEquals": {"s3:RequestObjectTag/team": "a"}}
-    user = bearer(site.user("tagger", allow("s3:*", Condition=team)))
+    demanded = bearer(site.user("tagger", allow("s3:*", Condition=team)))
+    assert ask(site, "PUT", "/b/k", demanded | {"X-Amz-Tagging": "team=a"}) == "AccessDenied"
+    user = bearer(site.user("other-team", allow("s3:*"), deny("s3:*", Condition=team)))
     outcomes = [ask(site, "PUT", "/b/k", user | {"X-Amz-Tagging": f"team={it}"}) for it in "ab"]
+    assert outcomes == ["AccessDenied", "passes"]
+
+
+def test_a_call_that_the_store_may_lack_needs_the_action_of_the_bare_call(site):
+    user = bearer(site.user("only-tags", allow("s3:*Tagging")))
+    for method in "GET", "PUT", "DELETE":
+        assert ask(site, method, "/b/k?tagging", user) == "AccessDenied"
+
+
+def test_a_new_bucket_with_an_unseen_body_may_have_tags(site):
+    tagged = {"Null": {"aws:TagKeys": "false"}}
+    user = bearer(site.user("no-tags", allow("s3:*"), deny("s3:*", Condition=tagged)))
+    outcomes = [ask(site, "PUT", "/b", user | {"X-Forwarded-Content-Length": it}) for it in "09"]
     assert outcomes == ["passes", "AccessDenied"]
 
 

@@ -64,6 +64,18 @@ class _Signer(S3SigV4Auth):  # type: ignore[misc]
         return self.declared
 
 
+def sign_headers(
+    key: Credentials | None, method: str, url: str, headers: Mapping[str, str]
+) -> dict[str, str]:
+    """Returns the headers with a signature, if there is a key."""
+    request = AWSRequest(method, url, headers=dict(headers))
+    if key:
+        signer = _Signer(key, "s3", "us-east-1")
+        signer.declared = request.headers.get("X-Amz-Content-SHA256", signer.declared)
+        signer.add_auth(request)
+    return dict(request.headers)
+
+
 def exports(file: Path) -> dict[str, str]:
     return dict(word.split("=", 1) for word in shlex.split(file.read_text()) if "=" in word)
 
@@ -137,14 +149,10 @@ class Gateway:
         body: bytes = b"",
     ) -> Reply:
         """Sends the URI unchanged. A given `X-Amz-Content-SHA256` is signed as it is."""
-        request = AWSRequest(method, self.url + uri, headers=dict(headers or {}))
-        if key:
-            signer = _Signer(key, "s3", "us-east-1")
-            signer.declared = request.headers.get("X-Amz-Content-SHA256", signer.declared)
-            signer.add_auth(request)
+        headers = sign_headers(key, method, self.url + uri, headers or {})
         connection = http.client.HTTPSConnection("127.0.0.1", self.port, context=self.tls)
         with contextlib.closing(connection):
-            connection.request(method, uri, body, dict(request.headers))
+            connection.request(method, uri, body, headers)
             reply = connection.getresponse()
             return Reply(reply.status, reply.headers, reply.read())
 
