@@ -45,6 +45,7 @@ class Access:
         ]
 
     def may_create(self, document: Document) -> bool:
+        """Decides on the document as the database stores it. A deny rolls the session back."""
         action = "docs:CreateDocument"
         return bool(self.writ.check_create(DOCUMENTS, action, document, principal=self.principal))
 

@@ -112,14 +112,21 @@ def edit_document(visit: Visit) -> Response:
 
 def create_document(visit: Visit) -> Response:
     def new(form: dict[str, str]) -> Document:
-        return fill(Document(owner=visit.user), form)
+        return fill(Document(owner=visit.user, shares=[]), form)
+
+    def is_offered(team: str) -> bool:
+        """Checks a sample that is never stored. It only selects the form's options."""
+        sample = new({"title": "-", "team": team})
+        sample.id, sample.public = 0, False
+        return visit.access.allows("docs:CreateDocument", sample)
 
     if visit.request.method != "POST":
-        teams = [it for it in TEAMS if visit.access.may_create(new({"title": "-", "team": it}))]
+        teams = list(filter(is_offered, TEAMS))
         if not teams:
             raise HTTPException(403, "You may not create documents.")
         return visit.render("form.html", document=None, teams=teams, title_max=TITLE_MAX)
     document = new(visit.form)
+    visit.db.add(document)
     if not visit.access.may_create(document):
         raise HTTPException(403, "You may not create a document in this team.")
     return save(visit, document)
@@ -152,7 +159,6 @@ def fill(document: Document, form: dict[str, str]) -> Document:
 
 
 def save(visit: Visit, document: Document) -> Response:
-    visit.db.add(document)
     visit.db.commit()
     return RedirectResponse(f"/documents/{document.id}", 303)
 

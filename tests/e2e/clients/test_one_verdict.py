@@ -3,6 +3,7 @@
 import json
 import os
 from collections import Counter
+from datetime import datetime
 from decimal import Decimal
 from random import Random
 from uuid import UUID
@@ -10,8 +11,8 @@ from uuid import UUID
 import boto3
 import pytest
 from botocore.credentials import Credentials
-from sqlalchemy import select
-from sqlalchemy.orm import Session
+from sqlalchemy import and_, event, false, select
+from sqlalchemy.orm import Session, aliased, joinedload, with_loader_criteria
 from starlette.responses import Response
 from starlette.routing import Router
 from starlette.testclient import TestClient
@@ -21,8 +22,10 @@ from support.python_library import DATABASES, NOTE, ROLE, notes_node, open_engin
 from support.typed_notes import COLUMNS, IDS, ROW_TESTS, Folder, Level, Member, Note, Share
 
 SEED = os.environ.get("WRIT_VERDICT_SEED", "1")
-POLICIES = int(os.environ.get("WRIT_VERDICT_POLICIES", 2 * len(ROW_TESTS)))
+POLICIES = int(os.environ.get("WRIT_VERDICT_POLICIES", "50"))
 READ = "docs:Read"
+NOON_IN_KIRIBATI = datetime.fromisoformat("2030-01-02T12:00:00+14:00")
+ZONELESS = ["sqlite", "mariadb", "mysql"]
 PARENT_KEYS = ["docs:org", "docs:members"]
 
 
@@ -44,11 +47,35 @@ def node(tmp_path_factory, installed):
 )
 def db(request):
     with open_engine(request.param) as engine, Session(engine) as db:
+        event.listen(db, "before_flush", typed_notes.assign_zones)
         typed_notes.Base.metadata.create_all(engine)
         db.add_all([*typed_notes.folders(), Share(grantee="group/hr")])
         db.add_all(typed_notes.rows(Random(SEED)))
         db.commit()
         yield db
+
+
+def plain(db, where):
+    return set(db.scalars(select(Note.id).where(where)))
+
+
+def alias(db, where):
+    """The other criteria hide every related row from the query, but not from the filter."""
+    hidden = [with_loader_criteria(it, false()) for it in (Share, Folder, Member)]
+    criteria = with_loader_criteria(Note, where, include_aliases=True)
+    return set(db.scalars(select(aliased(Note).id).options(criteria, *hidden)))
+
+
+def eager_load(db, where):
+    """SQLAlchemy makes this alias itself. It reaches only the notes in a folder."""
+    options = joinedload(Folder.notes).lazyload("*"), with_loader_criteria(Note, where)
+    with Session(db.connection()) as other:
+        folders = other.scalars(select(Folder).options(*options)).unique()
+        found = {note.id for folder in folders for note in folder.notes}
+    return found | plain(db, and_(where, Note.folder_id.is_(None)))
+
+
+QUERIES = [plain, alias, eager_load]
 
 
 class Application:
@@ -66,7 +93,7 @@ class Application:
             "docs:org": related(Note.folder, Folder.org),
             "docs:members": related(Note.folder, related(Folder.members, Member.user)),
         }
-        self.notes = self.declare(self.fields)
+        self.notes, self.random, self.queries = self.declare(self.fields), Random(SEED), Counter()
         routes = [asgi.Route("GET", "/notes/{id}", READ, self.notes)]
         self.http = TestClient(
             asgi.WritMiddleware(
@@ -85,7 +112,8 @@ class Application:
         allowed = {id for id, actions in zip(self.rows, buttons, strict=True) if actions}
         plan = self.writ.plan(**notes.plan(READ, **subject))
         assert plan.error is None
-        assert set(self.db.scalars(select(Note.id).where(notes.filter(plan)))) == allowed
+        self.queries[query := self.random.choice(QUERIES)] += 1
+        assert query(self.db, notes.filter(plan)) == allowed, query.__name__
         return allowed
 
     def exchange(self, token):
@@ -124,6 +152,8 @@ def test_every_way_agrees_and_an_unknown_fact_never_allows_more(node, db):
                 error.add_note(f"seed {SEED}, policy {number}: {json.dumps([statements, claims])}")
                 raise
     pairs = POLICIES * len(IDS)
+    counts.update({query.__name__: count for query, count in application.queries.items()})
+    assert len(application.queries) == len(QUERIES)
     print(f"{pairs} verdicts agree on {db.bind.name}: {dict(counts)}")
     assert pairs / 4 < counts["allowed"] < pairs * 3 / 4
     assert min(counts["mixed"], counts["narrowed by a key"]) > POLICIES / 2
@@ -163,12 +193,14 @@ def compare(application, random, statements, claim, claims):
     return counts
 
 
-def test_the_check_of_a_write_agrees_with_the_lists_before_and_after_it(node, db):
+def test_the_check_of_a_write_agrees_with_a_check_of_the_stored_row(node, db):
     notes, counts = Application(node, db).notes, Counter()
-    # Each second policy tests the parent.
-    keys = [key for own in ROW_TESTS for key in (own, Random(own).choice(PARENT_KEYS))]
+    # Each third policy tests a converted value, and each third the parent.
+    changed = [f"docs:{name}" for name in [*typed_notes.CONVERTED, *typed_notes.SOURCES]]
     for number in range(POLICIES):
-        random, key = Random(f"{SEED} {db.bind.name} write {number}"), keys[number % len(keys)]
+        seed = f"{SEED} {db.bind.name} write {number}"
+        random, keys = Random(seed), [changed, list(ROW_TESTS), PARENT_KEYS][number % 3]
+        key = keys[number // 3 % len(keys)]
         claim, claims = typed_notes.claims(random)
         statements = typed_notes.policy(random, key, claim)
         node.set_policy("user", "ada", *statements)
@@ -176,69 +208,110 @@ def test_the_check_of_a_write_agrees_with_the_lists_before_and_after_it(node, db
         listed = select(Note.id).where(notes.filter(node.writ.plan(**notes.plan(READ, **subject))))
         earlier = set(db.scalars(listed))
         for kind in "unsaved", "edited", "moved":
-            for is_flushed in False, True:
-                with db.no_autoflush:
-                    note, before = write(db, random, notes, kind, key.removeprefix("docs:"))
-                if is_flushed:
-                    db.flush()
-                if before:
-                    verdict = node.writ.check_update(notes, READ, before, note, **subject).allowed
-                else:
-                    verdict = node.writ.check_create(notes, READ, note, **subject).allowed
-                assert is_flushed or before or note in db.new
-                wanted = note.id in set(db.scalars(listed)) and (not before or note.id in earlier)
-                # Only the database can compute `large`. MySQL also rounds `seen`.
-                late = ["docs:large", *["docs:seen"] * (db.bind.name in ("mysql", "mariadb"))]
-                is_exact = is_flushed or not any(key in str(statements) for key in late)
-                case = f"seed {SEED}, policy {number}, {kind}: {json.dumps([statements, claims])}"
-                assert verdict == wanted if is_exact else verdict <= wanted, case
-                counts[kind, verdict] += 1
-                counts[kind, "left"] += note.id in earlier and not wanted
-                db.rollback()
-    print(f"{POLICIES * 6} writes agree on {db.bind.name}: {dict(counts)}")
-    for kind in "unsaved", "edited", "moved":
-        assert min(counts[kind, True], counts[kind, False]) > POLICIES / 4
-    assert counts["edited", "left"] and counts["moved", "left"]
-
-
-def test_a_write_cannot_pass_a_deny_by_a_value_that_the_database_rounds(node, db):
-    notes = Application(node, db).notes
-    limit = deny("*", Condition={"NumericGreaterThanEquals": {"docs:price": "100"}})
-    node.set_policy("user", "ada", allow("*"), limit)
-    for price, is_flushed, wanted in [
-        ("99.999", False, False),
-        ("99.999", True, False),
-        ("99.99", False, True),
-        ("1.001", True, True),
-    ]:
-        db.add(note := Note(id=UUID(int=1), price=Decimal(price)))
-        if is_flushed:
+            case = f"{seed}, {kind}: {json.dumps([statements, claims])}"
+            # The first of two equal writes shows the row that the database stores.
+            id = write(db, Random(seed + kind), notes, kind, key, Counter())[0].id
             db.flush()
-        verdict = node.writ.check_create(notes, READ, note, principal=node.ada).allowed
+            db.expunge_all()
+            is_allowed = node.writ.check(**notes.check(READ, db.get(Note, id), **subject)).allowed
+            assert is_allowed == (id in set(db.scalars(listed))), case
+            db.rollback()
+
+            note, before = write(db, Random(seed + kind), notes, kind, key, counts)
+            if random.random() < 0.25:
+                db.flush()
+            if before:
+                verdict = node.writ.check_update(notes, READ, before, note, **subject).allowed
+            else:
+                verdict = node.writ.check_create(notes, READ, note, **subject).allowed
+            assert verdict == (is_allowed and (not before or id in earlier)), case
+            assert db.in_transaction() == verdict, case
+            counts[f"{kind} {'allowed' if verdict else 'denied'}"] += 1
+            counts["left"] += id in earlier and not is_allowed
+            db.rollback()
+    print(f"{POLICIES * 3} writes agree on {db.bind.name}: {dict(sorted(counts.items()))}")
+    assert len(counts) == 10 and counts.pop("left") and counts.pop("listeners")
+    assert min(counts.values()) > POLICIES / 8
+
+
+@pytest.mark.parametrize(
+    ("fields", "operator", "key", "value", "databases"),
+    [
+        ({"level": "SECRET"}, "StringEquals", "level", "secret", DATABASES),
+        ({"slug": "RED"}, "StringEquals", "slug", "red", DATABASES),
+        ({"code": "red "}, "StringEquals", "code", "red", DATABASES[1:]),
+        ({"price": Decimal("99.999")}, "NumericGreaterThanEquals", "price", "100", DATABASES),
+        ({"whole": Decimal("999.6")}, "NumericGreaterThanEquals", "whole", "1000", DATABASES[1:]),
+        ({"single": 999.99999}, "NumericGreaterThanEquals", "single", "1000", DATABASES[1:]),
+        ({"due": NOON_IN_KIRIBATI}, "DateGreaterThan", "due", "2030-01-02T00:00:00Z", ZONELESS),
+        ({"marks": None}, "Null", "marks", "true", DATABASES),
+        ({"size": 50}, "NumericGreaterThanEquals", "total", "100", DATABASES),
+        ({"team": "hr"}, "StringEquals", "zone", "hr", DATABASES),
+        ({"appended": 2}, "StringEquals", "org", "hr", DATABASES),
+        ({"loose": '["hr"]'}, "ForAnyValue:StringEquals", "loose", "hr", DATABASES),
+    ],
+    ids=lambda it: it if isinstance(it, str) else "",
+)
+def test_a_write_cannot_pass_a_deny_by_a_value_that_changes_on_its_way(
+    node, db, fields, operator, key, value, databases
+):
+    notes, ask = Application(node, db).notes, {"principal": node.ada}
+    node.set_policy(
+        "user", "ada", allow("*"), deny("*", Condition={operator: {f"docs:{key}": value}})
+    )
+    # The other databases store the value as it is.
+    wanted = db.bind.name.replace("postgresql", "postgres") not in databases
+
+    folders = {id: db.get(Folder, id) for id in typed_notes.FOLDERS}
+
+    def change(note):
+        for name, it in fields.items():
+            folders[it].notes.append(note) if name == "appended" else setattr(note, name, it)
+        return note
+
+    try:
+        db.add(note := Note(id=UUID(int=1)))
+        db.flush()
+        db.refresh(note)
+        assert node.writ.check(**notes.check(READ, note, **ask))
+        before = notes.snapshot(note)
+        assert node.writ.check_update(notes, READ, before, change(note), **ask).allowed is wanted
+        assert (db.get(Note, UUID(int=1)) is not None) is wanted
         db.rollback()
-        assert verdict is wanted, (price, is_flushed)
+        db.add(note := Note(id=UUID(int=1)))
+        assert node.writ.check_create(notes, READ, change(note), **ask).allowed is wanted
+    finally:
+        db.rollback()
 
 
-def write(db, random, notes, kind, tested):
-    """Returns a pending row, and for an update the snapshot before it."""
+def write(db, random, notes, kind, key, counts):
+    """Returns a row with unsaved changes, and for an update the snapshot before them."""
+    tested = key.removeprefix("docs:")
+    counts["listeners"] += kind != "moved" and tested in ("total", "zone")
+    folder = db.get(Folder, random.choice([*typed_notes.FOLDERS, 0]))
     if kind == "unsaved":
         note, before, names = Note(id=UUID(int=1)), None, list(typed_notes.VALUES)
         db.add(note)
     else:
         note = db.get(Note, random.choice(IDS))
         before, names = notes.snapshot(note), random.sample(list(typed_notes.VALUES), 3)
-    if kind != "moved":
-        for name in [*names, tested]:
-            if name in typed_notes.VALUES and random.random() < 0.9:
+    with db.no_autoflush:
+        for name in [*names, typed_notes.SOURCES.get(tested, tested)] * (kind != "moved"):
+            if name in typed_notes.CONVERTED and random.random() < 0.6:
+                setattr(note, name, random.choice(typed_notes.CONVERTED[name]))
+                counts["conversions"] += 1
+            elif name in typed_notes.VALUES and random.random() < 0.9:
                 setattr(note, name, random.choice([*typed_notes.VALUES[name], None]))
-        if random.random() < 0.7:
+        if kind != "moved" and random.random() < 0.7:
             note.shares = typed_notes.shares(random)
-    if kind != "edited":
-        folder_id = random.choice([*typed_notes.FOLDERS, None])
-        if random.random() < 0.5:
-            note.folder_id = folder_id
-        else:
-            note.folder = folder_id and db.get(Folder, folder_id)
+        link = kind != "edited" and random.choice(["key", "parent", "one-to-many"])
+        if link == "one-to-many" and folder:
+            folder.notes.append(note)
+            counts["one-to-many"] += 1
+        elif link == "parent":
+            note.folder = folder
+        elif link:
+            note.folder_id = folder and folder.id
     return note, before
 
 

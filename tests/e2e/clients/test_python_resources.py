@@ -10,7 +10,16 @@ from uuid import UUID
 import pytest
 import sqlalchemy as sql
 from sqlalchemy.dialects import mysql, postgresql
-from sqlalchemy.orm import DeclarativeBase, Session, aliased, mapped_column, relationship
+from sqlalchemy.orm import (
+    DeclarativeBase,
+    Session,
+    aliased,
+    column_property,
+    joinedload,
+    mapped_column,
+    relationship,
+    with_loader_criteria,
+)
 from support.gateways import allow, deny
 from support.python_library import NOTE, notes_node, open_engine
 from support.typed_notes import IDS, Level
@@ -39,9 +48,12 @@ class Page(Base):
     __tablename__ = "page"
     id = mapped_column(sql.Integer, primary_key=True)
     name = mapped_column(sql.Text, default="blue")
+    labels = mapped_column(sql.JSON)
     parent_id = mapped_column(sql.ForeignKey("page.id"))
     team_id = mapped_column(sql.ForeignKey("team.id"))
     parent = relationship("Page", remote_side=id)
+    title = column_property(name + "")
+    label = column_property(sql.select(Team.name).where(Team.id == team_id).scalar_subquery())
     team = relationship(Team)
     teams = relationship(Team, secondary=LINKS)
     named = relationship(Team, primaryjoin=(team_id == Team.id) & (Team.name != ""), viewonly=True)
@@ -240,3 +252,54 @@ def test_each_kind_of_relationship_agrees_or_is_refused(node):
     for field in related(Page.named, Team.name), related(Page.team, Page.name), Page.team:
         with pytest.raises(ValueError, match="`docs:Key`"):
             declare(node, field)
+
+
+@pytest.mark.parametrize("link", ["team", "teams", "parent", "title", "label"])
+def test_a_filter_follows_an_alias_or_raises_an_error(node, link):
+    deny_if(node, "ForAnyValue:StringEquals", "red")
+    field, target = getattr(Page, link), Page if link == "parent" else Team
+    if link in sql.inspect(Page).relationships:
+        field = node.library.sqlalchemy.Related(field, target.name)
+    with open_engine("sqlite") as engine, Session(engine) as db:
+        Base.metadata.create_all(engine)
+        red = Team(name="red")
+        first = Page(id=1, name="red", team=red, teams=[red], parent_id=1)
+        db.add_all([first, Page(id=2, parent_id=3), Page(id=3)])
+        pages, other = declare(node, field, engine.dialect), aliased(Page)
+        where = pages.filter(node.writ.plan(**pages.plan("docs:Read", principal=node.ada)))
+        # The first use of a filter must leave nothing in it that an alias could not replace.
+        assert db.scalars(sql.select(Page.id).where(where)).all() == [2, 3]
+        criteria = with_loader_criteria(Page, where, include_aliases=True)
+        for page in Page, other, aliased(Page, sql.select(Page).subquery()):
+            assert [it.id for it in db.scalars(sql.select(page).options(criteria))] == [2, 3]
+        twins = sql.select(other.id).where(where)
+        for query in twins.join(Page, Page.id == other.id), twins.where(Page.id == other.id):
+            assert db.scalars(query).all() == [2, 3]
+        for query in [
+            twins,
+            twins.where(Page.id > 0),
+            sql.select(other, where),
+            sql.update(LINKS).values(team=None).where(where),
+        ]:
+            with pytest.raises(sql.exc.CompileError, match="include_aliases"):
+                db.execute(query)
+        db.add(Page(id=4, parent_id=1))
+        db.commit()
+        db.expunge_all()
+        loaded = db.scalars(sql.select(Page).options(joinedload(Page.parent), criteria))
+        # The filter hides page 1 as a parent too.
+        assert {it.id: it.parent.id for it in loaded if it.parent} == {2: 3}
+
+
+def test_json_that_is_encoded_twice_is_unknown_in_checks_and_lists(node):
+    deny_if(node, "ForAnyValue:StringEquals", "secret")
+    labels = [["open"], "open", "[draft] plan", ["secret"], '["secret"]', '"secret"', " {}\n"]
+    with open_engine("sqlite") as engine, Session(engine) as db:
+        Base.metadata.create_all(engine)
+        db.add_all(rows := [Page(id=id, labels=one) for id, one in enumerate(labels)])
+        db.commit()
+        pages = declare(node, Page.labels, engine.dialect)
+        buttons = node.writ.allowed_actions(pages, ["docs:Read"], rows, principal=node.ada)
+        assert [id for id, actions in enumerate(buttons) if actions] == [0, 1, 2]
+        where = pages.filter(node.writ.plan(**pages.plan("docs:Read", principal=node.ada)))
+        assert db.scalars(sql.select(Page.id).where(where)).all() == [0, 1, 2]

@@ -1,8 +1,11 @@
 """Checks of tickets, whose project has the tenant and the members, as in the manual."""
 
+import asyncio
+
 import pytest
-from sqlalchemy import event, select
-from sqlalchemy.orm import Session, raiseload
+from sqlalchemy import event, false, select
+from sqlalchemy.ext.asyncio import AsyncSession, create_async_engine
+from sqlalchemy.orm import Session, raiseload, with_loader_criteria
 from support.gateways import allow, deny
 from support.python_library import notes_node, open_engine
 from support.sharing_guide import application, statement
@@ -59,12 +62,16 @@ class Tracker:
 
 
 @either_deny
-def test_a_deny_on_the_parent_covers_an_unsaved_row(tracker, statements):
+@pytest.mark.parametrize("is_flushed", [False, True])
+def test_a_denied_creation_cannot_be_committed(tracker, statements, is_flushed):
     tracker.permit(*statements)
-    ticket = tracker.Ticket(id=100, project_id=6)
-    for step in lambda: None, lambda: tracker.db.add(ticket), tracker.db.flush:
-        step()
-        assert not tracker.check(ticket) and not tracker.create(ticket)
+    for project_id, wanted in (6, False), (99, False), (1, True):
+        tracker.db.add(ticket := tracker.Ticket(project_id=project_id))
+        if is_flushed:
+            tracker.db.flush()
+        assert tracker.create(ticket) is wanted
+        tracker.db.commit()
+    assert tracker.db.scalars(select(tracker.Ticket.id)).all() == [1, 2, 6, ticket.id]
 
 
 @either_deny
@@ -74,22 +81,60 @@ def test_a_check_follows_a_changed_foreign_key(tracker, statements):
     before = tracker.tickets.snapshot(ticket)
     for project_id, wanted in (2, True), (6, False):
         ticket.project_id = project_id
-        assert tracker.update(before, ticket) is wanted
         tracker.db.flush()
-        assert tracker.update(before, ticket) is tracker.check(ticket) is wanted
-    assert tracker.listed() == {2}
+        assert tracker.check(ticket) is tracker.update(before, ticket) is wanted
+        tracker.db.commit()
+    assert ticket.project_id == 2
 
 
-@either_deny
-def test_a_creation_needs_no_id_and_writes_nothing(tracker, statements):
-    tracker.permit(*statements)
-    event.listen(tracker.db, "before_flush", lambda *_: pytest.fail("the check has flushed"))
-    ticket = tracker.Ticket(project_id=1)
-    assert tracker.create(tracker.Ticket(project=tracker.db.get(tracker.Project, 1)))
-    tracker.db.add(ticket)
-    assert tracker.create(ticket)
-    ticket.project_id = 99
+def test_loader_criteria_hide_no_related_row_from_a_write(tracker):
+    bobs = {"ForAnyValue:StringEquals": {"docs:Members": "bob"}}
+    tracker.permit(allow("*"), deny("*", Condition=bobs))
+    hidden = with_loader_criteria(tracker.Project.members.mapper, false())
+
+    @event.listens_for(tracker.db, "do_orm_execute")
+    def hide(state):
+        state.statement = state.statement.options(hidden)
+
+    for project_id, wanted in (1, True), (2, False):
+        tracker.db.add(ticket := tracker.Ticket(project_id=project_id))
+        assert tracker.create(ticket) is wanted
+
+
+def test_a_write_is_decided_after_the_changes_that_follow_its_flush(tracker):
+    tracker.permit(*NOT_GLOBEX)
+    tracker.db.add(ticket := tracker.Ticket(project_id=1))
+    move = lambda *_: setattr(ticket, "project_id", 6)  # noqa: E731
+    event.listen(tracker.db, "after_flush_postexec", move, once=True)
     assert not tracker.create(ticket)
+
+
+def test_a_write_that_cannot_be_rolled_back_is_refused(tracker):
+    with pytest.raises(ValueError, match="add it to a session"):
+        tracker.create(tracker.Ticket(project_id=1))
+    with Session(tracker.db.bind.execution_options(isolation_level="AUTOCOMMIT")) as other:
+        other.add(ticket := tracker.Ticket(id=100, project_id=1))
+        with pytest.raises(ValueError, match="autocommits"):
+            tracker.create(ticket)
+    assert tracker.db.get(tracker.Ticket, 100) is None
+
+
+def test_an_async_session_is_flushed_and_rolled_back(node):
+    async def create(url):
+        engine = create_async_engine(url)
+        async with AsyncSession(engine) as db:
+            for project_id, wanted in (6, False), (1, True):
+                db.add(ticket := tracker.Ticket(id=100 + project_id, project_id=project_id))
+                call = node.async_writ.check_create(tracker.tickets, WRITE, ticket, **tracker.ada)
+                assert (await call).allowed is wanted
+                await db.commit()
+        await engine.dispose()
+
+    with open_engine("postgres") as engine, Session(engine) as db:
+        tracker = Tracker(node, db, application(node, engine))
+        tracker.permit(*NOT_GLOBEX)
+        asyncio.run(create(engine.url))
+        assert set(db.scalars(select(tracker.Ticket.id))) == {1, 2, 6, 101}
 
 
 def test_a_parent_that_cannot_load_is_unknown(tracker):
@@ -103,18 +148,37 @@ def test_a_parent_that_cannot_load_is_unknown(tracker):
 
 def test_a_parent_and_a_foreign_key_that_disagree_are_unknown(tracker):
     tracker.permit(*NOT_GLOBEX)
-    assert not tracker.create(
-        tracker.Ticket(project_id=6, project=tracker.db.get(tracker.Project, 1))
-    )
+    project = tracker.db.get(tracker.Project, 1)
+    assert tracker.check(tracker.Ticket(id=100, project_id=1, project=project))
+    assert not tracker.check(tracker.Ticket(id=100, project_id=6, project=project))
 
 
-def test_the_row_before_an_update_cannot_be_the_changed_row(tracker):
+def test_the_row_before_an_update_is_a_snapshot_that_cannot_change(tracker):
     ticket = tracker.db.get(tracker.Ticket, 6)
+    before = tracker.tickets.snapshot(ticket)
+    with pytest.raises(TypeError):
+        before.values["docs:Org"] = ["acme"]
+    assert before.values["docs:Org"] == ("globex",)
     ticket.project_id = 1
-    with pytest.raises(ValueError, match="snapshot"):
+    for call in tracker.tickets.snapshot, tracker.check:
+        with pytest.raises(ValueError, match="unsaved changes"):
+            call(ticket)
+    with pytest.raises(TypeError, match="snapshot"):
         tracker.update(ticket, ticket)
-    with pytest.raises(ValueError, match="snapshot"):
-        tracker.tickets.snapshot(ticket)
+    assert ticket.project_id == 6
+
+
+def test_a_plain_resource_takes_only_a_stored_row(node):
+    notes = node.library.Resource("arn:aws:docs:::note/{id}", {"id": node.library.Field("id")})
+    with pytest.raises(TypeError, match="Stored"):
+        node.writ.check_create(notes, WRITE, {"id": "1"}, bearer_token="a")
+    steps = []
+    stored = node.library.Stored(read=lambda: None, rollback=lambda: steps.append("rollback"))
+    with pytest.raises(TypeError, match="snapshot"):
+        node.writ.check_update(notes, WRITE, {"id": "1"}, stored, bearer_token="a")
+    with pytest.raises(ValueError, match="found no row"):
+        node.writ.check_create(notes, WRITE, stored, bearer_token="a")
+    assert steps == ["rollback"] * 2
 
 
 def test_the_members_of_a_project_reach_its_tickets(tracker):

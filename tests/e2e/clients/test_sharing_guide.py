@@ -1,5 +1,7 @@
 """Follows the manual's pages on resources and sharing, with 600 notes of which 500 are shared."""
 
+import contextlib
+import sqlite3
 from datetime import datetime
 from uuid import UUID
 
@@ -175,7 +177,6 @@ def test_a_note_is_created_and_stays_in_its_tenant(node, names):
     db, own = names["db"], dict(names)
     with pytest.raises(PermissionError):
         exec(block("Create and update"), own | {"tenant": "other"})
-    db.rollback()
     own["tenant"] = "acme"
     exec(block("Create and update") + block("Update a row"), own)
     for note, tenant in (own["note"], "other"), (db.get(names["Note"], UUID(int=FOREIGN)), "acme"):
@@ -184,3 +185,17 @@ def test_a_note_is_created_and_stays_in_its_tenant(node, names):
         assert note.tenant != tenant
     db.delete(own["note"])
     db.commit()
+
+
+def test_a_write_without_sqlalchemy_is_committed_or_rolled_back(node, names):
+    node.set_policy("user", "ada", statement("Shares") | {"Action": "docs:*"})
+    id, shares = UUID(int=1).hex, [("user/ada",), ("user/bob",)]
+    with contextlib.closing(sqlite3.connect(":memory:")) as connection:
+        connection.execute("CREATE TABLE shares (note_id, grantee)")
+        connection.executemany(f"INSERT INTO shares VALUES ('{id}', ?)", shares)
+        connection.commit()
+        for grantee, left in ("user/ada", shares), ("user/bob", shares[:1]):
+            own = names | {"connection": connection, "id": id, "grantee": grantee}
+            exec(block("Without SQLAlchemy") + block("Writes without SQLAlchemy"), own)
+            assert not connection.in_transaction
+            assert connection.execute("SELECT grantee FROM shares").fetchall() == left

@@ -1,7 +1,7 @@
 """A table with each column type, and generators of its rows, of tokens' claims and of policies."""
 
 import enum
-from datetime import UTC, date, datetime, timedelta
+from datetime import UTC, date, datetime, timedelta, timezone
 from decimal import Decimal
 from random import Random
 from typing import Any
@@ -9,7 +9,14 @@ from uuid import UUID
 
 import sqlalchemy as sql
 from sqlalchemy.dialects import mysql
-from sqlalchemy.orm import DeclarativeBase, Mapped, column_property, mapped_column, relationship
+from sqlalchemy.orm import (
+    DeclarativeBase,
+    Mapped,
+    Session,
+    column_property,
+    mapped_column,
+    relationship,
+)
 
 from support.python_library import HOST, NOTE
 
@@ -29,6 +36,13 @@ class UtcTime(sql.TypeDecorator[datetime]):
 
     def process_result_value(self, value: Any, dialect: Any) -> Any:
         return value and value.replace(tzinfo=UTC)
+
+
+class LowerCase(sql.TypeDecorator[str]):
+    impl, cache_ok = sql.String(40), True
+
+    def process_bind_param(self, value: Any, dialect: Any) -> Any:
+        return value and value.lower()
 
 
 def array(item: Any) -> Any:
@@ -59,6 +73,8 @@ class Folder(Base):
     id = mapped_column(sql.Integer, primary_key=True)
     org = mapped_column(sql.String(40))
     members: Mapped[list[Member]] = relationship()
+    # Without `back_populates`, only a flush gives an appended note its folder.
+    notes: Mapped[list["Note"]] = relationship(overlaps="folder")
 
 
 class Note(Base):
@@ -70,6 +86,7 @@ class Note(Base):
     rank = mapped_column(sql.Enum(Rank))
     size = mapped_column(sql.Integer)
     price = mapped_column(sql.Numeric(10, 2))
+    whole = mapped_column(sql.Numeric(10))
     single = mapped_column(sql.Float(24))
     double = mapped_column(sql.Double)
     locked = mapped_column(sql.Boolean)
@@ -81,10 +98,28 @@ class Note(Base):
     levels = mapped_column(array(sql.Enum(Level)))
     loose = mapped_column(sql.JSON)
     amounts = mapped_column(sql.JSON)
+    code = mapped_column(sql.String(3))
+    slug = mapped_column(LowerCase)
+    marks = mapped_column(sql.JSON, default=["red"])
+    total = mapped_column(sql.Integer)
+    zone = mapped_column(sql.String(40))
     large = column_property(size > 1)
     folder_id = mapped_column(sql.ForeignKey("folders.id"))
     folder: Mapped[Folder | None] = relationship()
     shares: Mapped[list[Share]] = relationship(lazy="selectin")
+
+
+@sql.event.listens_for(Note, "before_insert")
+@sql.event.listens_for(Note, "before_update")
+def compute_total(mapper: Any, connection: Any, note: Note) -> None:
+    note.total = note.size and 2 * note.size
+
+
+def assign_zones(session: Session, *_: object) -> None:
+    """A listener for `before_flush`."""
+    for note in [*session.new, *session.dirty]:
+        if isinstance(note, Note):
+            note.zone = note.team
 
 
 MIDNIGHT = datetime(2030, 1, 2)
@@ -100,6 +135,7 @@ VALUES: dict[str, list[Any]] = {
     "rank": list(Rank),
     "size": [-1, 0, 1, 2, 100],
     "price": [Decimal(one) for one in ("0.10", "0.30", "-1", "100")],
+    "whole": [Decimal(0), Decimal(2)],
     "single": [0.1, 0.3, 2.0, 1e-12],
     "double": [0.1, 0.1 + 0.2, 0.3, 1e-12, 1e20, -1.0],
     "locked": [True, False],
@@ -109,12 +145,43 @@ VALUES: dict[str, list[Any]] = {
     "day": [date(2030, 1, day) for day in (1, 2, 3)],
     "labels": LISTS,
     "levels": [[], [Level.OPEN], list(Level)],
-    "loose": [*LISTS, "hr", {"hr": "hr"}, ["red", 1], [["hr"]]],
+    "code": ["red", "hr"],
+    "slug": ["red", "hr"],
+    "marks": LISTS,
+    "loose": [
+        *LISTS,
+        "hr",
+        '["hr"]',
+        ' {"hr": 1}\n',
+        '"hr"',
+        "[hr] red",
+        {"hr": "hr"},
+        ["red", 1],
+        [["hr"]],
+    ],
     "amounts": [[], [0], [2, 0.1], [0.3, None], 2, ["2"], [-1, "many"], [True], [[2]]],
 }
+# Values that SQLAlchemy or a database converts on their way.
+CONVERTED: dict[str, list[Any]] = {
+    "level": ["SECRET", "OPEN"],
+    "rank": ["LOW", "HIGH"],
+    "price": [Decimal(one) for one in ("0.099", "0.296", "1.999", "0.001")],
+    "whole": [Decimal("1.6"), Decimal("0.3")],
+    "single": [0.099999999, 1.99999999],
+    "due": [
+        (MIDNIGHT + timedelta(hours=it)).replace(tzinfo=timezone(timedelta(hours=2 * it)))
+        for it in (-2, 2)
+    ],
+    "seen": [MIDNIGHT - timedelta(seconds=0.2)],
+    "code": ["red  "],
+    "slug": ["RED", "Hr"],
+    "marks": [None],
+}
+# The column from which a listener or the database computes each of these.
+SOURCES = {"large": "size", "total": "size", "zone": "team"}
 # The organization and the members of each folder, by its id.
 FOLDERS = {1: ("red", ["ada", "bob"]), 2: ("hr", ["bob"]), 3: (None, ["ada"]), 4: ("RED", [])}
-COLUMNS = {f"docs:{name}": getattr(Note, name) for name in [*VALUES, "large"]}
+COLUMNS = {f"docs:{name}": getattr(Note, name) for name in [*VALUES, *SOURCES]}
 
 ORDERS = ["Equals", "NotEquals", "LessThan", "LessThanEquals", "GreaterThan", "GreaterThanEquals"]
 STRING = [
@@ -126,11 +193,12 @@ GROUPS = ["${writ:PrincipalGroups}", f"${{{HOST}:groups}}", f"${{{HOST}:cognito:
 # Keys, with the operators and the values that policies apply to them.
 TESTS: list[tuple[str, list[str], list[str]]] = [
     ("team", STRING, [*TEAMS, "r*", *GROUPS]),
+    ("code slug zone", STRING, ["red", "hr"]),
     ("country", STRING, ["de", "d?", "deut"]),
     ("level", STRING, ["secret", "SECRET", "o*"]),
     ("tenant", STRING, [str(IDS[0]), str(IDS[1]).upper(), IDS[2].hex, "*-0*1"]),
     (
-        "rank size price single double",
+        "rank size total price whole single double",
         [f"Numeric{one}" for one in ORDERS],
         ["0", "0.1", "0.3", "2"],
     ),
@@ -140,7 +208,7 @@ TESTS: list[tuple[str, list[str], list[str]]] = [
         [f"Date{one}" for one in ORDERS],
         ["2030-01-02T00:00:00Z", "2030-01-02T02:00:00+01:00"],
     ),
-    ("labels loose", QUANTIFIED, ["hr", "red", "r*", *GROUPS]),
+    ("labels loose marks", QUANTIFIED, ["hr", "red", "r*", *GROUPS]),
     (
         "amounts",
         [f"{each}:Numeric{one}" for each in ("ForAnyValue", "ForAllValues") for one in ORDERS],

@@ -24,7 +24,7 @@ from ._requests import (
     Subject,
     WaitOptions,
 )
-from ._resource import Field, Relation, Resource, Snapshot
+from ._resource import Field, Relation, Resource, Snapshot, Stored
 from ._signing import AccessKey
 
 __all__ = [
@@ -49,6 +49,7 @@ __all__ = [
     "SignedRequest",
     "Snapshot",
     "Statement",
+    "Stored",
     "Subject",
     "TokenRefusedError",
     "UnavailableError",

@@ -10,7 +10,7 @@ import json
 import re
 import threading
 import time
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import replace
 from typing import Any, TypeVar, cast
 
@@ -42,8 +42,6 @@ WAIT = 20
 BATCH_CHECKS_MAX = 1000
 # A node takes a body of 1 MiB. The rest is for the subject and the consistency tokens.
 BATCH_BYTES_MAX = 768 << 10
-# A node of release 0.4.0 lacks the type `json_scalars`, and refuses it with these words.
-OLD_TYPES = "enum, json or an array"
 
 
 class Calls:
@@ -56,10 +54,11 @@ class Calls:
     def decide(
         self, path: str, check: Check | Authentication, token: str | None
     ) -> Steps[Decision]:
-        decision = yield from self._read(
-            path, lambda wait: encoded(check) | wait, _replies.decision, token
-        )
-        _warn_of_undeclared(check, decision)
+        fields = encoded(check)
+        # This request has no such list, and each key that it omits is unknown.
+        body = {k: v for k, v in fields.items() if k != "unknown" or "service" not in fields}
+        decision = yield from self._read(path, lambda wait: body | wait, _replies.decision, token)
+        _warn_of_lacked(fields, decision)
         return _with_claims(decision, check)
 
     def batch(
@@ -75,21 +74,15 @@ class Calls:
             lambda reply: _replies.decisions(reply, len(checks)),
             token,
         )
-        for check, decision in zip(checks, decisions, strict=True):
-            _warn_of_undeclared(check, decision)
+        for check, decision in zip([first, *others], decisions, strict=True):
+            _warn_of_lacked(check, decision)
         return decisions
 
     def write(self, checks: Sequence[Check], token: str | None) -> Steps[Decision]:
         """Decides on each state of a row. Returns the first deny, or else the last allow."""
         decisions = yield from self.batch(checks, {}, token)
         at = next((at for at, one in enumerate(decisions) if not one), len(checks) - 1)
-        check, decision = checks[at], decisions[at]
-        if not decision and not decision.error and (unknown := check.get("unknown")):
-            warn_once(
-                f"{check['action']} was denied for a row in which {_listed(unknown)} unknown: "
-                "give each a value, flush the row, or declare the `keys` of its relation"
-            )
-        return _with_claims(decision, check)
+        return _with_claims(decisions[at], checks[at])
 
     def allowed_actions(
         self,
@@ -118,9 +111,6 @@ class Calls:
             )
         except RefusedError as error:
             types = request.get("types", {})
-            if "json_scalars" in types.values() and OLD_TYPES in error.message:
-                old = {name: "json" if it == "json_scalars" else it for name, it in types.items()}
-                return (yield from self.plan({**request, "types": old}, token))
             for key, name in request.get("columns", {}).items():
                 if not name.startswith(MADE_UP) or f"`{name}`" not in error.message:
                     continue
@@ -131,7 +121,7 @@ class Calls:
                 message = error.message.replace(f"`{name}`", f"of `{key}`")
                 raise RefusedError(error.status, error.code, message) from None
             raise
-        _warn_of_undeclared(request, plan)
+        _warn_of_lacked(fields, plan)
         return plan
 
     def wait(self, token: str, timeout: float, options: WaitOptions) -> Steps[WaitOutcome]:
@@ -234,16 +224,15 @@ def _with_claims(decision: Decision, subject: Subject) -> Decision:
     return decision
 
 
-def _warn_of_undeclared(request: Mapping[str, object], answer: Decision | Plan) -> None:
+def _warn_of_lacked(request: Json, answer: Decision | Plan) -> None:
+    action = request.get("action") or f"authentication for {request.get('service')}"
     if keys := answer.undeclared_keys:
         warn_once(
-            f"a policy for {request.get('action')} uses keys that the resource does not declare, "
-            f"so {_listed(keys)} unknown: correct the policy, declare each, or list it in `absent`"
+            f"a policy for {action} tests keys that the request lacks: {list(keys)}. "
+            "Give each a value, list it in `absent`, or correct the policy."
         )
-
-
-def _listed(keys: Sequence[str]) -> str:
-    return ", ".join(map(repr, keys)) + (" is" if len(keys) == 1 else " are")
+    if not answer and not answer.error and (unknown := request.get("unknown")):
+        warn_once(f"{action} was denied while these keys were unknown: {list(unknown)}")
 
 
 def _batches(checks: Iterable[Check]) -> Iterator[list[Check]]:

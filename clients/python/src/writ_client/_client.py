@@ -2,6 +2,7 @@
 
 import asyncio
 import functools
+import inspect
 import ssl
 import time
 from collections.abc import AsyncGenerator, Generator, Iterable, Sequence
@@ -15,7 +16,7 @@ from ._errors import WritError
 from ._nodes import Attempt, Nodes, Response, Steps
 from ._replies import ChangeBatch, Decision, Json, Plan, WaitOutcome
 from ._requests import Authentication, Check, PlanRequest, ResourceOptions, Subject, WaitOptions
-from ._resource import Resource
+from ._resource import Resource, Snapshot
 from ._signing import AccessKey
 from ._watch import Watch
 
@@ -85,23 +86,24 @@ class Client:
         consistency_token: str | None = None,
         **options: Unpack[ResourceOptions],
     ) -> Decision:
-        """Decides on a new row, which needs no id."""
-        checks = [resource._creation(action, row, options)]
-        return self._run(self._calls.write(checks, consistency_token))
+        """Decides on a new row as the database stored it. Anything but an allow rolls back.
+
+        `row` is a model's object, whose session the call flushes, or a `Stored`.
+        """
+        return self._write(resource, action, [], row, consistency_token, options)
 
     def check_update(
         self,
         resource: Resource,
         action: str,
-        before: Any,
+        before: Snapshot,
         after: Any,
         *,
         consistency_token: str | None = None,
         **options: Unpack[ResourceOptions],
     ) -> Decision:
-        """Allows a change if it allows both rows. `before` can come from `Resource.snapshot`."""
-        checks = resource._update(action, before, after, options)
-        return self._run(self._calls.write(checks, consistency_token))
+        """As `check_create`, but it also needs an allow for the `Resource.snapshot` in `before`."""
+        return self._write(resource, action, [before], after, consistency_token, options)
 
     def authenticate(
         self, *, consistency_token: str | None = None, **request: Unpack[Authentication]
@@ -171,6 +173,24 @@ class Client:
 
     def __repr__(self) -> str:
         return f"Client({self._calls.nodes.endpoints})"
+
+    def _write(
+        self,
+        resource: Resource,
+        action: str,
+        before: list[Snapshot],
+        row: Any,
+        token: str | None,
+        options: ResourceOptions,
+    ) -> Decision:
+        stored, decision = resource._stored(row), None
+        try:
+            checks = resource._write_checks(action, before, _ready(stored.read()), options)
+            decision = self._run(self._calls.write(checks, token))
+            return decision
+        finally:
+            if not decision:
+                _ready(stored.rollback())
 
     def _run(self, steps: Steps[T]) -> T:
         try:
@@ -259,23 +279,24 @@ class AsyncClient:
         consistency_token: str | None = None,
         **options: Unpack[ResourceOptions],
     ) -> Decision:
-        """Decides on a new row, which needs no id."""
-        checks = [resource._creation(action, row, options)]
-        return await self._run(self._calls.write(checks, consistency_token))
+        """Decides on a new row as the database stored it. Anything but an allow rolls back.
+
+        `row` is a model's object, whose session the call flushes, or a `Stored`.
+        """
+        return await self._write(resource, action, [], row, consistency_token, options)
 
     async def check_update(
         self,
         resource: Resource,
         action: str,
-        before: Any,
+        before: Snapshot,
         after: Any,
         *,
         consistency_token: str | None = None,
         **options: Unpack[ResourceOptions],
     ) -> Decision:
-        """Allows a change if it allows both rows. `before` can come from `Resource.snapshot`."""
-        checks = resource._update(action, before, after, options)
-        return await self._run(self._calls.write(checks, consistency_token))
+        """As `check_create`, but it also needs an allow for the `Resource.snapshot` in `before`."""
+        return await self._write(resource, action, [before], after, consistency_token, options)
 
     async def authenticate(
         self, *, consistency_token: str | None = None, **request: Unpack[Authentication]
@@ -351,6 +372,25 @@ class AsyncClient:
     def __repr__(self) -> str:
         return f"AsyncClient({self._calls.nodes.endpoints})"
 
+    async def _write(
+        self,
+        resource: Resource,
+        action: str,
+        before: list[Snapshot],
+        row: Any,
+        token: str | None,
+        options: ResourceOptions,
+    ) -> Decision:
+        stored, decision = resource._stored(row), None
+        try:
+            checks = resource._write_checks(action, before, await _awaited(stored.read()), options)
+            decision = await self._run(self._calls.write(checks, token))
+            return decision
+        finally:
+            if not decision:
+                with anyio.CancelScope(shield=True):
+                    await _awaited(stored.rollback())
+
     async def _run(self, steps: Steps[T]) -> T:
         try:
             attempt = next(steps)
@@ -384,6 +424,16 @@ class AsyncClient:
                     self._pools.pop(other, None)
             self._pools[loop] = httpx.AsyncClient(**self._options())
         return self._pools[loop]
+
+
+def _ready(result: Any) -> Any:
+    if inspect.isawaitable(result):
+        raise TypeError("an async transaction needs `AsyncClient`")
+    return result
+
+
+async def _awaited(result: Any) -> Any:
+    return await result if inspect.isawaitable(result) else result
 
 
 def _running_loop() -> asyncio.AbstractEventLoop | None:

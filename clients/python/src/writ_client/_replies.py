@@ -44,7 +44,7 @@ class Decision:
     claims: Json = field(default_factory=dict, repr=False, hash=False)
     """The payload of the `bearer_token`, if that is a JWT which Writ has verified."""
     undeclared_keys: tuple[str, ...] = ()
-    """The resource keys that policies use, and that a denied strict check omitted."""
+    """For a deny: the keys that the check omitted, and that could have changed the verdict."""
 
     def __bool__(self) -> bool:
         return self.allowed
@@ -64,7 +64,7 @@ class Plan:
     consistency_token: str
     staleness_ms: int
     undeclared_keys: tuple[str, ...] = ()
-    """The resource keys that policies use, and that a strict request omitted."""
+    """The keys that policies test, and that the request omitted."""
 
 
 @dataclass(frozen=True)

@@ -1,10 +1,10 @@
 """One declaration of a resource, from which its checks and plans come. All of them are strict."""
 
-import json
 import re
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import KW_ONLY, dataclass
+from types import MappingProxyType
 from typing import Any, Unpack, cast, get_args
 
 from ._requests import (
@@ -15,17 +15,15 @@ from ._requests import (
     RelationFields,
     ResourceOptions,
 )
-from ._values import LISTS, Scalar, UnreadableError, scalar, text, typed
+from ._values import JSON_TEXT, LISTS, Scalar, UnreadableError, scalar, text, typed
 
 TEMPLATE_PART = re.compile(r"\{\{|\}\}|\{([\w-]+)\}", re.ASCII)
 VARIABLE_TYPES = ("text", "enum", "integer", "boolean", "uuid")
 # A node takes 5,000 values in a check. The rest is for the caller's own context.
 ROW_VALUES_MAX = 4800
 VALUE_BYTES_MAX = 2048
-# It stands for the id of a row that has none yet.
-NEW_ID = "*"
 Source = str | Callable[[Any], object]
-Values = dict[str, Scalar | list[Scalar]]
+Value = Scalar | tuple[Scalar, ...]
 
 
 @dataclass(frozen=True)
@@ -60,12 +58,22 @@ class Relation:
 
 @dataclass(frozen=True)
 class Snapshot:
-    """The facts of a row at one moment."""
+    """The facts of a row at one moment. It shares no data with the row, and cannot be changed."""
 
     resource: "Resource"
     arn: str
-    values: Mapping[str, Scalar | list[Scalar]]
+    values: Mapping[str, Value]
     """The variables and the keys that are not unknown."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class Stored:
+    """A row that an open transaction has written. `AsyncClient` also takes async functions."""
+
+    read: Callable[[], Any]
+    """Selects the row in that transaction, with the values of its relations."""
+    rollback: Callable[[], object]
+    """Rolls that transaction back."""
 
 
 class Resource:
@@ -101,12 +109,12 @@ class Resource:
 
     def check(self, action: str, row: Any, **options: Unpack[ResourceOptions]) -> Check:
         """Returns the arguments of `Client.check` for a row."""
-        return self._check(action, _values(self._fields, row), options)
+        return self._check(action, self._values(row), options)
 
     def snapshot(self, row: Any) -> Snapshot:
         """Keeps a row's facts for `Client.check_update`. Take it before you change the row."""
-        values = _values(self._fields, row)
-        return Snapshot(self, self._arn(values), values)
+        values = self._values(row)
+        return Snapshot(self, self._arn(values), MappingProxyType(values))
 
     def plan(self, action: str, **options: Unpack[ResourceOptions]) -> PlanRequest:
         """Returns the arguments of `Client.plan`, except `dialect`."""
@@ -141,51 +149,29 @@ class Resource:
             "absent": self._absent + key_list(options.get("absent", ())),
         }
 
-    def _creation(self, action: str, row: Any, options: ResourceOptions) -> Check:
-        values = self._written_values(row)
-        if (name := self._id_variable()) and _is_missing(self._fields[name], row):
-            values[name] = NEW_ID
-        return self._check(action, values, options)
-
-    def _update(
-        self, action: str, before: Any, after: Any, options: ResourceOptions
-    ) -> list[Check]:
-        if before is after:
-            raise ValueError("`before` is the changed row: take a `snapshot` before the change")
-        if not isinstance(before, Snapshot):
-            before = self.snapshot(before)
-        if before.resource is not self:
-            raise ValueError("the snapshot is of another resource")
-        values = self._written_values(after)
-        for key in self._unverified(before.values, values):
-            values.pop(key, None)
-        return [self._check(action, one, options) for one in (before.values, values)]
-
-    def _written_values(self, row: Any) -> Values:
+    def _values(self, row: Any) -> dict[str, Value]:
         return _values(self._fields, row)
 
-    def _id_variable(self) -> str | None:
-        """Only the last variable can be missing: another could name a tenant."""
-        return next((one for one in reversed(TEMPLATE_PART.findall(self.template)) if one), None)
+    def _stored(self, row: Any) -> Stored:
+        if not isinstance(row, Stored):
+            raise TypeError(
+                "the check of a write needs the row as the database stored it: "
+                "write it in a transaction, and pass `Stored(read=…, rollback=…)`"
+            )
+        return row
 
-    def _unverified(self, before: Mapping[str, object], after: Values) -> list[str]:
-        """Returns the keys from other tables that may still be those of an earlier parent."""
-        columns = {
-            key: str(one.column or one.source)
-            for key, one in self._fields.items()
-            if isinstance(one, Field)
-        }
-        tables = {"", *(columns[name].rpartition(".")[0] for name in self.variables)}
-        kept = {columns[key] for key in columns if key in after and after[key] == before.get(key)}
+    def _write_checks(
+        self, action: str, before: Sequence[Any], row: Any, options: ResourceOptions
+    ) -> list[Check]:
+        """Returns the checks of the snapshots in `before`, and that of the stored row."""
+        if not all(isinstance(one, Snapshot) and one.resource is self for one in before):
+            raise TypeError("`before` must be this resource's `snapshot`, taken before the change")
+        if row is None:
+            raise ValueError("`read` found no row: it must use the transaction of the write")
+        states = [*before, row if isinstance(row, Snapshot) else self.snapshot(row)]
+        return [self._check(action, one.values, options) for one in states]
 
-        def is_verified(key: str, field: Field | Relation) -> bool:
-            if isinstance(field, Field):
-                return len(tables) == 1 or columns[key].rpartition(".")[0] in tables
-            return bool(field.keys or kept & {field.references, field.references.split(".")[-1]})
-
-        return [key for key, field in self._fields.items() if not is_verified(key, field)]
-
-    def _arn(self, values: Mapping[str, Scalar | list[Scalar]]) -> str:
+    def _arn(self, values: Mapping[str, Value]) -> str:
         def fill(part: re.Match[str]) -> str:
             if part[1] is None:
                 return part[0][0]
@@ -194,25 +180,23 @@ class Resource:
             if _is_long(value):
                 limit = f"its limit of {VALUE_BYTES_MAX} bytes"
                 raise ValueError(f"the row's `{part[1]}` is over {limit}")
-            return "" if value == [] else text(value)
+            return "" if value == () else text(value)
 
         return TEMPLATE_PART.sub(fill, self.template)
 
-    def _check(
-        self, action: str, values: Mapping[str, Scalar | list[Scalar]], options: ResourceOptions
-    ) -> Check:
+    def _check(self, action: str, values: Mapping[str, Value], options: ResourceOptions) -> Check:
         self._refuse_overrides(options)
-        counts = {key: len(_items(values.get(key, []))) for key in self._lists}
+        counts = {key: len(_items(values.get(key, ()))) for key in self._lists}
         while counts and sum(counts.values()) > self._items_max:
             del counts[max(counts, key=counts.__getitem__)]
-        known: Values = {}
+        known: dict[str, Scalar | list[Scalar]] = {}
         unknown = key_list(options.get("unknown", ()))
         for key in (key for key in self._fields if key not in self.variables):
             is_dropped = key in self._lists and key not in counts
             if key not in values or is_dropped or _is_long(values[key]):
                 unknown.append(key)
             else:
-                known[key] = values[key]
+                known[key] = list(it) if isinstance(it := values[key], tuple) else it
         return {
             **cast(Check, options),
             "action": action,
@@ -263,45 +247,28 @@ def member(row: Any, name: str) -> Any:
         raise UnreadableError from None
 
 
-def _values(fields: Mapping[str, Field | Relation], row: Any) -> Values:
+def _values(fields: Mapping[str, Field | Relation], row: Any) -> dict[str, Value]:
     """Omits each field that is unreadable."""
-    values: Values = {}
+    values: dict[str, Value] = {}
     for key, field in fields.items():
         with suppress(UnreadableError):
-            values[key] = _read(field, row)
+            value = _read(field, row)
+            values[key] = tuple(value) if isinstance(value, list) else value
     return values
-
-
-def _is_missing(field: Field | Relation, row: Any) -> bool:
-    """A value of another type is not missing, because the database could convert it."""
-    try:
-        return _source(field, row) is None
-    except UnreadableError:
-        return True
-
-
-def _source(field: Field | Relation, row: Any) -> object:
-    return member(row, field.source) if isinstance(field.source, str) else field.source(row)
 
 
 def _read(field: Field | Relation, row: Any) -> Scalar | list[Scalar]:
     if isinstance(field, Field) or not field.keys:
-        return typed(_type(field), _source(field, row))
+        value = member(row, field.source) if isinstance(field.source, str) else field.source(row)
+        return typed(_type(field), value)
     own, loaded = (_follow(source, row) for source in field.keys)
     if (own is None) != (loaded is None) or text(scalar(own)) != text(scalar(loaded)):
         raise UnreadableError
     value = None if own is None else _follow(field.source, row)
-    if isinstance(value, str) and _is_json_list(value):
+    if isinstance(value, str) and JSON_TEXT.match(value):
         # The text could be one value or several.
         raise UnreadableError
     return typed(_type(field), value if isinstance(value, LISTS) else [value])
-
-
-def _is_json_list(value: str) -> bool:
-    try:
-        return isinstance(json.loads(value), list)
-    except (ValueError, RecursionError):
-        return False
 
 
 def _follow(source: Source, row: Any) -> object:
@@ -313,7 +280,7 @@ def _follow(source: Source, row: Any) -> object:
     return row
 
 
-def _is_long(value: Scalar | list[Scalar]) -> bool:
+def _is_long(value: Value) -> bool:
     return any(len(str(one).encode(errors="replace")) > VALUE_BYTES_MAX for one in _items(value))
 
 
@@ -321,5 +288,5 @@ def _type(field: Field | Relation) -> str:
     return f"{field.type}[]" if isinstance(field, Relation) else field.type
 
 
-def _items(value: Scalar | list[Scalar]) -> list[Scalar]:
-    return value if isinstance(value, list) else [value]
+def _items(value: Value) -> tuple[Scalar, ...]:
+    return value if isinstance(value, tuple) else (value,)

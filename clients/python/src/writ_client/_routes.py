@@ -4,6 +4,7 @@ Nothing is normalized. A request that the application might read as another one 
 """
 
 import inspect
+import itertools
 import re
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
@@ -27,6 +28,9 @@ RESERVED_HEADERS = {
 VARIABLE = re.compile(r"\{(\*?)([\w-]+)(?::(int|uuid))?\}", re.ASCII)
 INTEGER = re.compile(r"0|-?[1-9][0-9]{0,18}")
 LOWER_CASE_UUID = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}")
+# The spellings that frameworks parse as an integer or a UUID.
+ANY_INTEGER = re.compile(r"\s*(?:\+|(-))?([0-9]+(?:_[0-9]+)*)(?:\.0+)?\s*")
+ANY_UUID = re.compile(r"(?:urn:uuid:)?\{?([0-9a-f]{32})\}?")
 AMBIGUOUS_ESCAPED = re.compile(r";|%(?![0-9a-f]{2})|%(2[d-f]|3[0-9]|[46][1-9a-f]|[57][0-9a]|5f)")
 AMBIGUOUS_DECODED = re.compile(r"[\\\x00-\x1f\x7f-\x9f]|//|/\s*\.\.?\s*(/|;|$)|%(2[5ef]|5c)")
 Reason = Literal[
@@ -77,8 +81,9 @@ class Route:
     In `path`, `{name}` matches one segment and a final `{*name}` matches the rest. In `resource`,
     `{name}` stands for the decoded value. `{name:int}` and `{name:uuid}` refuse other spellings.
 
-    With a `Resource`, the middleware loads the row and checks its keys. With an ARN that has a
-    variable, every resource key is unknown unless `absent` covers it.
+    With a `Resource`, the middleware loads the row and checks its keys. With an ARN, every
+    resource key is unknown unless `absent` covers it, and an untyped variable that spells an
+    integer or a UUID also needs the permission on the plain spelling.
     """
 
     def __init__(
@@ -94,8 +99,7 @@ class Route:
         self.path, self.action = path, action
         self.resource = resource if isinstance(resource, str) else resource.template
         self.declaration = None if isinstance(resource, str) else resource
-        default = [] if self.declaration or "{" in self.resource else ["*"]
-        self.absent = default if absent is None else key_list(absent)
+        self.absent = key_list(absent or ())
         self.is_public = False
         self.service: str | None = None
         self._names = [name for _, name, _ in VARIABLE.findall(path)]
@@ -127,13 +131,17 @@ class Route:
 
     def checks(self, values: dict[str, str]) -> list[Check]:
         """Returns the checks of a request without a row."""
-        exact = VARIABLE.sub(lambda name: values.get(name[2], ""), self.resource)
-        # The application may ignore a slash at the end of `{*name}`.
-        bare = VARIABLE.sub(lambda name: values.get(name[2], "").rstrip("/"), self.resource)
-        check: Check = {"action": self.action, "resource": exact}
-        if self.absent != ["*"]:
-            check["strict"], check["absent"] = True, self.absent
-        return [check] if bare == exact else [check, {**check, "resource": bare}]
+        names = list(dict.fromkeys(name for _, name, _ in VARIABLE.findall(self.resource)))
+        check: Check = {
+            "action": self.action,
+            "resource": "",
+            "strict": True,
+            "absent": self.absent,
+        }
+        return [
+            {**check, "resource": _filled(self.resource, dict(zip(names, one, strict=True)))}
+            for one in itertools.product(*(_readings(values.get(name, "")) for name in names))
+        ]
 
     def _problem(self) -> str | None:
         segments = self.path.split("/")
@@ -203,6 +211,22 @@ def check_headers(headers: dict[str, list[str]], target: str) -> None:
             raise RejectionError(400, "a header overrides the method, the path or the principal")
     if len(headers.get("authorization", ())) > 1:
         raise RejectionError(400, "the Authorization header is repeated")
+
+
+def _filled(template: str, values: dict[str, str]) -> str:
+    return VARIABLE.sub(lambda name: values[name[2]], template)
+
+
+def _readings(value: str) -> list[str]:
+    """Returns the value, and each other one as which the application may read it."""
+    # The application may ignore a slash at the end of `{*name}`.
+    readings = [value, bare := value.rstrip("/")]
+    if found := ANY_INTEGER.fullmatch(bare):
+        digits = found[2].replace("_", "").lstrip("0")
+        readings.append((found[1] or "") + digits if digits else "0")
+    if found := ANY_UUID.fullmatch(bare.lower().replace("-", "")):
+        readings.append(str(UUID(found[1])))
+    return list(dict.fromkeys(readings))
 
 
 def _parse(kind: str | None, value: str) -> str | int | UUID:

@@ -1,19 +1,25 @@
-"""Puts real columns and bound parameters in the places of a plan's made-up names."""
+"""Puts real columns and bound parameters in the places of a plan's made-up names.
+
+INVARIANT: SQLAlchemy can replace a filter's own columns with those of an alias. Neither an alias
+nor loader criteria reach the tables of its relations.
+"""
 
 import re
 import secrets
+from collections.abc import Iterator
 from functools import lru_cache
 from typing import Any
 
 import sqlalchemy as sql
+from sqlalchemy.exc import CompileError
 from sqlalchemy.ext.compiler import compiles
 from sqlalchemy.sql.compiler import SQLCompiler
-from sqlalchemy.sql.functions import FunctionElement
+from sqlalchemy.sql.visitors import InternalTraversal
 from sqlalchemy.types import NullType
 
 from ._replies import Plan
 from ._requests import MADE_UP, Dialect
-from ._sql_types import Expression
+from ._sql_types import Expression, Joined
 
 DIALECTS: dict[str, Dialect] = {
     "mariadb": "mysql",
@@ -48,6 +54,9 @@ class Names:
         self.parts[name] = part
         return name
 
+    def add_table(self, query: sql.Select[Any]) -> str:
+        return self.add(_Sealed(f"{self._prefix}_{len(self.parts)}", query))
+
     def filter(self, plan: Plan) -> sql.ColumnElement[bool]:
         if plan.sql is None:
             raise ValueError("the plan has no SQL: request it with `**columns.fields`")
@@ -59,23 +68,81 @@ def parameter(value: str) -> Expression:
     return sql.bindparam("writ", value, type_=NullType(), unique=True)
 
 
-class _Filled(FunctionElement[Any]):
-    """A text, and the parts for its `?0`, `?1` and so on. Like `Joined`, it has no type.
+def anchored(part: Expression, key: Expression) -> Expression:
+    """Ties a correlated subquery to the table of `key`. Without that, it would read any row."""
+    return _Filled(sql.literal_column("?0"), part, key)
+
+
+class _Sealed(sql.ColumnElement[Any]):
+    """A subquery into which SQLAlchemy's visitors do not descend. Its name is its cache key."""
+
+    inherit_cache = True
+    _traverse_internals = [("name", InternalTraversal.dp_string)]  # noqa: RUF012
+
+    def __init__(self, name: str, query: sql.Select[Any]) -> None:
+        self.name, self.query = name, query.correlate(None).scalar_subquery()
+
+
+@compiles(_Sealed)
+def _compile_sealed(element: _Sealed, compiler: SQLCompiler, **options: Any) -> str:
+    return compiler.process(element.query, **options)
+
+
+class _Filled(Joined):
+    """A text, and the parts for its `?0`, `?1` and so on.
 
     SQLAlchemy visits each part for each query, so a column is one part however often it occurs.
     """
 
     inherit_cache = True
 
+    def _copy_internals(self, **options: Any) -> None:
+        # An eager load would annotate a `column_property`'s columns to keep them from its alias.
+        if not options.get("_annotations_traversal"):
+            super()._copy_internals(**options)
+
 
 @compiles(_Filled)
 def _compile(element: _Filled, compiler: SQLCompiler, **options: Any) -> str:
-    text, *parts = element.clauses
-    return re.sub(
-        r"\?(\d+)",
-        lambda place: compiler.process(parts[int(place[1])], **options),
-        compiler.process(text, **options),
-    )
+    if compiler.stack and _is_unjoined(element, compiler.stack[-1]):
+        raise CompileError(
+            "the query lacks the table of Writ's filter, which would let every row pass: "
+            "for an alias, use `with_loader_criteria(MODEL, FILTER, include_aliases=True)`"
+        )
+    text, *parts = element.parts
+    # This holds the query's loader criteria, which would hide related rows from a `Deny`.
+    criteria, compiler._global_attributes = compiler._global_attributes, {}
+    try:
+        return re.sub(
+            r"\?(\d+)",
+            lambda place: compiler.process(parts[int(place[1])], **options),
+            compiler.process(text, **options),
+        )
+    finally:
+        compiler._global_attributes = criteria
+
+
+def _is_unjoined(element: _Filled, level: Any) -> bool:
+    """Returns true if only the filter brings its table into a query of other tables."""
+    statement, tables = level["selectable"], level["asfrom_froms"]
+    own: set[object] = tables & set(element._from_objects)
+    if not own or own == tables:
+        return False
+    joins: list[set[object]] = [
+        set(one._from_objects) for one in tables if isinstance(one, sql.Join)
+    ]
+    joins += (it for it in _tables(getattr(statement, "whereclause", None)) if len(it) > 1)
+    selected = (it for one in getattr(statement, "selected_columns", ()) for it in _tables(one))
+    return all(own.isdisjoint(one) for one in [*joins, *selected])
+
+
+def _tables(clause: Any) -> Iterator[set[object]]:
+    """Yields the tables of each operand of `AND` and `OR`, except for filters."""
+    if isinstance(clause, sql.BooleanClauseList | sql.Grouping | sql.Label | sql.UnaryExpression):
+        for child in clause.get_children():
+            yield from _tables(child)
+    elif clause is not None and not isinstance(clause, _Filled):
+        yield set(clause._from_objects)
 
 
 @lru_cache(CACHED_MAX)
@@ -100,7 +167,7 @@ def _template(names: Names, text: str) -> tuple[Expression, list[Expression | No
             raise ValueError("the plan was requested for other columns")
         if name not in places:
             parts.append(names.parts[name])
-            places[name] = own if isinstance(parts[-1], sql.ScalarSelect) else f"({own})"
+            places[name] = own if isinstance(parts[-1], _Sealed) else f"({own})"
         return places[name]
 
     return sql.literal_column(PLACEHOLDER.sub(place, text)), parts

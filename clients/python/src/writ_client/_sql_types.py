@@ -13,12 +13,12 @@ from sqlalchemy.dialects import mysql, postgresql
 from sqlalchemy.ext.compiler import compiles
 from sqlalchemy.sql import operators
 from sqlalchemy.sql.compiler import SQLCompiler
-from sqlalchemy.sql.functions import FunctionElement
+from sqlalchemy.sql.visitors import InternalTraversal
 from sqlalchemy.types import NullType, TypeEngine, UserDefinedType
 
 from ._probe import COMPARISONS, Probe, probe
 from ._requests import ColumnType
-from ._values import LISTS, text, typed
+from ._values import JSON_TEXT, LISTS, text, typed
 
 Expression = sql.ColumnElement[Any]
 PLAIN_TYPES: list[tuple[tuple[type, ...], ColumnType]] = [
@@ -26,7 +26,6 @@ PLAIN_TYPES: list[tuple[tuple[type, ...], ColumnType]] = [
     ((sql.Integer, mysql.YEAR, postgresql.OID), "integer"),
     ((sql.Uuid,), "uuid"),
     ((sql.DateTime, sql.Date), "time"),
-    ((sql.JSON,), "json_scalars"),
     ((sql.String, postgresql.MACADDR), "text"),
 ]
 SAMPLE_UUID = UUID("0a1b2c3d-0000-4000-8000-00000000000f")
@@ -48,15 +47,23 @@ EMPTY_SAMPLES: dict[str, list[Any]] = {
 ZONE_ATTRIBUTES = {"tzinfo", "utcoffset", "replace", "astimezone"}
 
 
-class Joined(FunctionElement[Any]):
+class Joined(sql.ColumnElement[Any]):
     """Its parts, joined. For a Boolean type, SQLAlchemy would add `= 1`, which defeats indexes."""
 
     inherit_cache = True
+    _traverse_internals = [("parts", InternalTraversal.dp_clauseelement_tuple)]  # noqa: RUF012
+
+    def __init__(self, *parts: Expression) -> None:
+        self.parts = parts
+
+    @property
+    def _from_objects(self) -> list[sql.FromClause]:
+        return [table for part in self.parts for table in part._from_objects]
 
 
 @compiles(Joined)
 def _compile(element: Joined, compiler: SQLCompiler, **options: Any) -> str:
-    return "".join(compiler.process(part, **options) for part in element.clauses)
+    return "".join(compiler.process(part, **options) for part in element.parts)
 
 
 def joined(*parts: str | Expression) -> Expression:
@@ -75,8 +82,6 @@ class Reading:
     """The expression's text equals a check's, so string operators can test it too."""
     is_decimal: bool = False
     """The attribute is a `Decimal`, whatever the type."""
-    places: int | None = None
-    """The database rounds a number, or the seconds of a time, to so many decimal places."""
     renamed: Mapping[str, str] = field(default_factory=dict)
     """For an enum: the value of each stored name that is no member's value."""
 
@@ -103,13 +108,11 @@ class ModelTypes:
         if isinstance(kind, sql.Float):
             return self._float(column, kind)
         if isinstance(kind, sql.Numeric):
-            return replace(
-                self._decimal(column, kind), is_decimal=kind.asdecimal, places=kind.scale
-            )
+            return replace(self._decimal(column, kind), is_decimal=kind.asdecimal)
         if isinstance(kind, sql.CHAR | sql.NCHAR) and self.dialect.name == "postgresql":
             return self._padded(column, kind.length or 1)
-        if isinstance(kind, sql.DateTime) and self.dialect.name in ("mysql", "mariadb"):
-            return Reading("time", column, places=getattr(kind, "fsp", None) or 0)
+        if isinstance(kind, sql.JSON):
+            return Reading("json_scalars", self._json(column))
         for classes, name in PLAIN_TYPES:
             if isinstance(kind, classes):
                 return Reading(name, column, is_date=isinstance(kind, sql.Date))
@@ -176,6 +179,19 @@ class ModelTypes:
         label = sql.cast(column, sql.Text)
         renamed = {name: value for name, value in values.items() if name not in values.values()}
         return Reading("enum", sql.case(values, value=label, else_=label), renamed=renamed)
+
+    def _json(self, column: Expression) -> Expression:
+        """Replaces a string that holds JSON with an object, which is unknown to plans."""
+        if self.dialect.name == "postgresql":
+            column = joined("CAST(", column, " AS JSONB)")
+            kind, string = sql.func.jsonb_typeof(column), joined("(", column, " #>> '{}')")
+        elif self.dialect.name == "sqlite":
+            kind, string = sql.func.json_type(column), joined("CAST(", column, " ->> '$' AS TEXT)")
+        else:
+            kind, string = sql.func.json_type(column), sql.func.json_unquote(column)
+        is_string = sql.func.lower(kind).in_([joined("'string'"), joined("'text'")])
+        is_encoded = is_string & string.regexp_match(JSON_TEXT.pattern)
+        return joined("CASE WHEN ", is_encoded, " THEN '{}' ELSE ", column, " END")
 
     def _float(self, column: Expression, kind: sql.Float[Any]) -> Reading:
         """A driver reads a single-precision 0.1 from its text, but SQL widens it to 0.100000001."""

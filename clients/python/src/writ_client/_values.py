@@ -14,6 +14,8 @@ from ._replies import Json
 Scalar = str | int | float | bool
 LISTS = (list, tuple, set, frozenset)
 UUID_TEXT = re.compile(r"[0-9a-fA-F]{8}(-?)(?:[0-9a-fA-F]{4}\1){3}[0-9a-fA-F]{12}")
+# A text that may be a list, an object or a string in JSON. SQL matches the same pattern.
+JSON_TEXT = re.compile(r'(?s)^[ \t\r\n]*(\[.*\]|\{.*\}|".*")[ \t\r\n]*$')
 CLASSES: dict[str, tuple[type, ...]] = {
     "text": (str,),
     "enum": (str, Enum),
@@ -71,6 +73,9 @@ def typed(kind: str, value: Any) -> Scalar | list[Scalar]:
     if value is None:
         return []
     if kind == "json_scalars":
+        if isinstance(value, str) and JSON_TEXT.match(value):
+            # The application may have encoded its value twice.
+            raise UnreadableError
         items = [one for one in (value if isinstance(value, LISTS) else [value]) if one is not None]
         if not all(isinstance(one, Scalar) for one in items):
             raise UnreadableError

@@ -12,6 +12,7 @@ from urllib.parse import quote
 import anyio.to_thread
 
 from ._client import AsyncClient
+from ._connection import connection_keys
 from ._errors import RefusedError, TokenRefusedError, WritError
 from ._log import LOG
 from ._replies import Decision, Json
@@ -37,7 +38,7 @@ class Access:
     subject: Subject = field(repr=False)
     """The client's credential, for further checks and plans."""
     context: Context
-    """The condition keys of the client's connection."""
+    """The condition keys that the request shows. NaN stands for an unknown value."""
     row: Any = field(default=None, repr=False)
     """The row that was checked, if the route has a `Resource`."""
     claims: Json = field(default_factory=dict, repr=False)
@@ -50,7 +51,8 @@ class WritMiddleware:
     Args:
         app: The application.
         client: Asks Writ.
-        origin: The URL at which clients reach the service, such as `https://shop.example`.
+        origin: The URL at which clients reach the service, such as `https://shop.example`. Its
+            path is the prefix that a proxy strips, and defaults to the scope's `root_path`.
         routes: The rules. The first match applies, and a request without one gets a 403.
         body_bytes_max: The largest body of a signed request, which is read to compute its hash.
         subject: Finds the subject in the ASGI scope, as for a cookie. With `None`, the request's
@@ -72,10 +74,10 @@ class WritMiddleware:
         visitors: bool = False,
         refuse: Callable[[Refusal, Message], App | Awaitable[App | None] | None] | None = None,
     ) -> None:
-        if not re.fullmatch(r"https?://[^/?#@\s]+/?", origin):
-            raise ValueError("the origin must be an http or https URL without a path")
+        if not (parts := re.fullmatch(r"(https?://[^/?#@\s]+)((?:/[^/?#\s]+)*)/?", origin)):
+            raise ValueError("the origin must be an http or https URL without a query")
         self._app, self._client = app, client
-        self._origin = origin.rstrip("/")
+        self._origin, self._prefix = parts.groups()
         self._routes = tuple(routes)
         self._body_bytes_max = body_bytes_max
         self._subject, self._visitors, self._refuse = subject, visitors, refuse
@@ -104,9 +106,7 @@ class WritMiddleware:
             subject, receive = await self._credential(scope, receive)
         elif not all(subject.values()):
             raise RejectionError(401, "the credential is not valid")
-        context = {"aws:SecureTransport": str(self._origin.startswith("https:")).lower()}
-        if scope.get("client"):
-            context["aws:SourceIp"] = re.sub(r"^::ffff:(?=\d+\.)", "", scope["client"][0])
+        context = connection_keys(self._origin, _headers(scope), scope.get("client"))
 
         caller: Any = {**subject, "context": context}
         row, resource = None, route.declaration
@@ -141,7 +141,8 @@ class WritMiddleware:
             if scope["type"] == "http":
                 body = await self._read_body(receive)
                 receive = _replay(body, receive)
-            url, digest = self._origin + target, hashlib.sha256(body).hexdigest()
+            url = self._origin + self._stripped_prefix(scope) + target
+            digest = hashlib.sha256(body).hexdigest()
             subject = {
                 "request": {"method": method, "url": url, "headers": headers, "body_sha256": digest}
             }
@@ -150,6 +151,14 @@ class WritMiddleware:
         else:
             raise RejectionError(401, "the request has no credential")
         return subject, receive
+
+    def _stripped_prefix(self, scope: Message) -> str:
+        """Returns the start of the client's path that the scope's path lacks."""
+        root = quote(scope.get("root_path", ""))
+        if not _has_root(scope):
+            return self._prefix or root
+        # `uvicorn --root-path` puts the prefix back.
+        return "" if f"{root}/".startswith(f"{self._prefix}/") else self._prefix
 
     async def _read_body(self, receive: Receive) -> bytes:
         body = bytearray()
@@ -224,12 +233,16 @@ def _target(scope: Message) -> str:
     return bytes(path + b"?" + query if query else path).decode("latin-1")
 
 
+def _has_root(scope: Message) -> bool:
+    root = scope.get("root_path")
+    return bool(root) and f"{scope['path']}/".startswith(f"{root}/")
+
+
 def _without_root(scope: Message, target: str) -> str:
     """Removes the prefix of a mount or of `--root-path`, as the application's router does."""
-    root = scope.get("root_path", "")
-    if not root or not f"{scope['path']}/".startswith(f"{root}/"):
+    if not _has_root(scope):
         return target
-    rest = target.removeprefix(quote(root))
+    rest = target.removeprefix(quote(scope["root_path"]))
     if rest == target or rest[:1] not in ("", "/", "?"):
         raise RejectionError(400, "the path is ambiguous")
     return rest if rest.startswith("/") else f"/{rest}"

@@ -6,16 +6,16 @@ in their places, so that aliases, schemas and expressions work.
 
 import re
 from collections.abc import Callable, Mapping, Sequence
-from contextlib import nullcontext
 from dataclasses import dataclass, field
 from functools import partial
 from typing import Any, TypedDict, Unpack, cast
 
 from sqlalchemy import ColumnElement, Select, SQLColumnExpression, inspect, select
 from sqlalchemy.engine import Dialect as EngineDialect
-from sqlalchemy.orm import QueryableAttribute, RelationshipProperty
+from sqlalchemy.orm import QueryableAttribute, RelationshipProperty, Session
+from sqlalchemy.util.concurrency import in_greenlet
 
-from ._orm_rows import Link, Row, has_changes
+from ._orm_rows import Link, attribute, is_unsaved, read_back, state_of
 from ._replies import Plan
 from ._requests import (
     DATE_SUFFIX,
@@ -25,10 +25,10 @@ from ._requests import (
     PlanRequest,
     ResourceOptions,
 )
-from ._resource import Field, Relation, Resource, Snapshot, Values
+from ._resource import Field, Relation, Resource, Snapshot, Stored, Value
 from ._spellings import stored_name
 from ._sql_names import DIALECTS as DIALECTS
-from ._sql_names import OWN_TABLE, Names
+from ._sql_names import OWN_TABLE, Names, anchored
 from ._sql_types import ColumnsTypes, Expression, ModelTypes, Reading
 from ._values import UnreadableError, text, typed
 
@@ -64,7 +64,7 @@ class _Table:
     """It has `writ_parent`, `writ_value`, and the columns of `where`."""
     where: dict[str, str]
     type: ColumnType
-    values: Callable[[Row], list[Any]]
+    values: Callable[[Any], list[Any]]
 
 
 class ModelResource(Resource):
@@ -97,16 +97,9 @@ class ModelResource(Resource):
                 declared[key] = self._relation(key, column)
             else:
                 reading, source = self._attribute(key, column)
-                name = self._names.add(reading.expression)
+                name = self._names.add(_part(column, reading))
                 declared[key] = Field(source, reading.type, name)
         super().__init__(arn, declared, absent=absent, load=load)
-        self._ids = {name for name in self.variables if _is_primary_key(fields[name])}
-
-    def snapshot(self, row: Any) -> Snapshot:
-        """Keeps a row's facts for `Client.check_update`. Take it before you change the row."""
-        if (state := Row(row).state) and has_changes(state):
-            raise ValueError("the row has changes: take the snapshot before them")
-        return super().snapshot(row)
 
     def plan(self, action: str, **options: Unpack[ResourceOptions]) -> PlanRequest:
         """Returns the arguments of `Client.plan`."""
@@ -116,37 +109,46 @@ class ModelResource(Resource):
         """Returns the condition for `where`. The plan's request must have come from `plan`."""
         return self._names.filter(plan)
 
-    def _written_values(self, row: Any) -> Values:
-        state = Row(row).state
-        # A check must not write the row.
-        with state.session.no_autoflush if state and state.session else nullcontext():
-            return super()._written_values(Row(row, is_written=True))
+    def _values(self, row: Any) -> dict[str, Value]:
+        if (state := state_of(row)) and is_unsaved(state):
+            raise ValueError(
+                "the row has unsaved changes: make a check or take a `snapshot` before them, "
+                "and decide on them with `check_create` or `check_update`"
+            )
+        return super()._values(row)
 
-    def _id_variable(self) -> str | None:
-        return name if (name := super()._id_variable()) in self._ids else None
+    def _stored(self, row: Any) -> Stored:
+        if (state := state_of(row)) is None:
+            return super()._stored(row)
+        if (session := state.session) is None:
+            raise ValueError("the check of a write stores the row: add it to a session first")
 
-    def _unverified(self, before: Mapping[str, object], after: Values) -> list[str]:
-        """Each `Link` compares its own keys."""
-        return []
+        def read(session: Session) -> Snapshot:
+            return self.snapshot(read_back(session, state))
+
+        # Inside `run_sync`, an async session's own session can do I/O.
+        if (proxy := state.async_session) and not in_greenlet():
+            return Stored(read=partial(proxy.run_sync, read), rollback=proxy.rollback)
+        return Stored(read=partial(read, session), rollback=session.rollback)
 
     def _attribute(
         self, key: str, column: SQLColumnExpression[Any] | Typed
     ) -> tuple[Reading, Callable[[Any], Any]]:
-        attribute = column.column if isinstance(column, Typed) else column
-        name = getattr(attribute, "key", None)
-        if not name or isinstance(getattr(attribute, "property", None), RelationshipProperty):
+        own = column.column if isinstance(column, Typed) else column
+        if not _name(column) or isinstance(getattr(own, "property", None), RelationshipProperty):
             raise ValueError(f"`{key}` needs a column, a `column_property` or `Related`")
         if (reading := _reading(self._types, column)) is None:
             raise ValueError(_unreadable(key))
-        return reading, partial(_value, name, reading)
+        return reading, partial(_value, _name(column), reading)
 
     def _relation(self, key: str, related: Related) -> Relation:
         table = self._table(key, related)
-        parent: Any = related.relationship.parent.selectable
-        name = self._names.add(table.query.scalar_subquery())
-        references = self._names.add(parent.corresponding_column(table.link.local))
+        name = self._names.add_table(table.query)
+        # SQLAlchemy adapts a model's attribute to an alias, but not a table's column.
+        own = getattr(related.relationship.parent.entity, table.link.local_name)
+        references = self._names.add(_expression(own))
         return Relation(
-            lambda row: table.values(Row.of(row)),
+            table.values,
             cast(ItemType, table.type),
             table=name,
             column="writ_value",
@@ -174,10 +176,12 @@ class ModelResource(Resource):
             )
             sources.add(cast(Any, rows))
             kind, where, values = inner.type, dict(inner.where), inner.values
+            name = inner.link.local_name
         else:
             reading, value = self._attribute(key, related.column)
             query = query.add_columns(reading.expression.label("writ_value"))
             kind, where, values = reading.type, {}, lambda row: [value(row)]
+            name = _name(related.column)
         query, passes = self._restrict(key, related.where, query, where)
         if not set(query.get_final_froms()) <= sources:
             raise ValueError(
@@ -185,14 +189,16 @@ class ModelResource(Resource):
                 "reach it with a further `Related`"
             )
 
-        def read(row: Row) -> list[Any]:
-            return [value for one in link.rows(row) if passes(one) for value in values(one)]
+        names = [name, *map(_name, related.where)]
+
+        def read(row: Any) -> list[Any]:
+            return [value for one in link.rows(row, names) if passes(one) for value in values(one)]
 
         return _Table(link, query.correlate(None), where, kind, read)
 
     def _restrict(
         self, key: str, wanted: Mapping[Any, object], query: Select[Any], where: dict[str, str]
-    ) -> tuple[Select[Any], Callable[[Row], bool]]:
+    ) -> tuple[Select[Any], Callable[[Any], bool]]:
         """Adds the tests of texts to `where`, and the others to the query."""
         if not isinstance(wanted, Mapping):
             raise ValueError(
@@ -257,7 +263,7 @@ class Columns:
             found = _reading(readings, column)
             presence = None if found else readings.presence(_expression(column))
             reading = found or presence or Reading("text", _expression(column))
-            name = self._names.add(reading.expression, DATE_SUFFIX if reading.is_date else "")
+            name = self._names.add(_part(column, reading), DATE_SUFFIX if reading.is_date else "")
             names[key] = name
             types[name] = "text" if reading.is_date and ":" not in key else reading.type
             if reading.renamed:
@@ -297,6 +303,19 @@ def _reading(types: ModelTypes, column: SQLColumnExpression[Any] | Typed) -> Rea
     return types.read(expression, expression.type)
 
 
+def _part(column: SQLColumnExpression[Any] | Typed, reading: Reading) -> Expression:
+    own = column.column if isinstance(column, Typed) else column
+    if reading.expression._from_objects or not isinstance(own, QueryableAttribute):
+        return reading.expression
+    mapper = own.parent.mapper
+    key = getattr(own.parent.entity, mapper.get_property_by_column(mapper.primary_key[0]).key)
+    return anchored(reading.expression, _expression(key))
+
+
+def _name(column: SQLColumnExpression[Any] | Typed) -> str:
+    return getattr(column.column if isinstance(column, Typed) else column, "key", None) or ""
+
+
 def _expression(column: SQLColumnExpression[Any] | Typed) -> Expression:
     inspected: Any = inspect(column.column if isinstance(column, Typed) else column, raiseerr=True)
     return cast(Expression, inspected.expression)
@@ -310,7 +329,7 @@ def _unreadable(key: str) -> str:
 
 
 def _value(name: str, reading: Reading, row: Any) -> Any:
-    value = Row.of(row).rounded(name, reading.places)
+    value = attribute(row, name)
     return _without_padding(value) if reading.is_padded else value
 
 
@@ -318,10 +337,6 @@ def _without_padding(value: Any) -> Any:
     if isinstance(value, list | tuple):
         return [_without_padding(one) for one in value]
     return value.rstrip(" ") if isinstance(value, str) else value
-
-
-def _is_primary_key(column: SQLColumnExpression[Any] | Typed | Related) -> bool:
-    return not isinstance(column, Related) and _expression(column).primary_key
 
 
 def _is_plain(link: RelationshipProperty[Any]) -> bool:

@@ -114,9 +114,27 @@ def ask_about_rows(client, resource, actions, rows, **subject):
 
 
 def ask_about_write(client, resource, action, rows, **subject):
-    check = client.check_create if len(rows) == 1 else client.check_update
-    decision = finish(check(declare(**resource), action, *rows, **subject))
-    return {"truthy": bool(decision), "claims": decision.claims}
+    declared, live, steps = declare(**resource), rows[0], []
+    stored = writ_client.Stored(read=lambda: live, rollback=lambda: steps.append("rollback"))
+    try:
+        if len(rows) == 1:
+            call = client.check_create(declared, action, stored, **subject)
+        else:
+            before = declared.snapshot(live)
+            overwrite(live, rows[1])
+            call = client.check_update(declared, action, before, stored, **subject)
+        decision = finish(call)
+    except (ValueError, writ_client.WritError) as error:
+        return {"error": ERRORS[type(error)], "rolled_back": bool(steps)}
+    return {"truthy": bool(decision), "claims": decision.claims, "rolled_back": bool(steps)}
+
+
+def overwrite(live, row):
+    lists = {name: live[name] for name in row if isinstance(live.get(name), list)}
+    for name, items in lists.items():
+        items[:] = row[name]
+    live.clear()
+    live.update(row | lists)
 
 
 def watch(batches, count):
@@ -133,12 +151,18 @@ def watch(batches, count):
 
 
 def serve(client, routes, mount=None, cookies=False, refusals=False, **settings):
+    peer, root = settings.pop("peer", None), settings.pop("root_path", None)
+
     async def echo(request):
         reply = {"body": (await request.body()).decode()}
         if access := request.scope.get("writ"):
             method = "check" if "principal" in access.subject else "authorize"
             again = await getattr(clients[client], method)(
-                action="shop:Again", resource="*", context=access.context, **access.subject
+                action="shop:Again",
+                resource="*",
+                absent=["*"],
+                context=access.context,
+                **access.subject,
             )
             reply |= {"principal": access.principal, "again": bool(again), "text": repr(access)}
             reply |= {"row": access.row, "claims": access.claims}
@@ -154,8 +178,16 @@ def serve(client, routes, mount=None, cookies=False, refusals=False, **settings)
     app.build_middleware_stack()
     if mount:
         app = Starlette(routes=[Mount(mount, app)])
+
+    async def outermost(scope, receive, send):
+        """FastAPI sets `root_path` like this. Behind a Unix socket, a scope has no client."""
+        scope |= {"root_path": root} if root else {}
+        await app(scope | ({"client": None} if peer == "none" else {}), receive, send)
+
+    trusted = ["127.0.0.1", "10.0.0.2"] if peer == "proxy" else []
+    options = {"lifespan": "on", "log_level": "warning", "forwarded_allow_ips": trusted}
     listener = socket.create_server(("127.0.0.1", 0))
-    server = uvicorn.Server(uvicorn.Config(app, lifespan="on", log_level="warning"))
+    server = uvicorn.Server(uvicorn.Config(outermost, **options))
     asyncio.run_coroutine_threadsafe(server.serve([listener]), LOOP)
     return {"port": listener.getsockname()[1]}
 
