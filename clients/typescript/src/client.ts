@@ -19,6 +19,7 @@ import type {
   Credential,
   Deny,
   Freshness,
+  Keys,
   Plan,
   PlanRequest,
   Question,
@@ -33,6 +34,8 @@ const WAIT_PART = 0.8;
 const PAUSE_MS_MIN = 250;
 const PAUSE_MS_MAX = 5000;
 const WARNINGS_MAX = 1024;
+
+type Asked = Keys & { action?: string; service?: string };
 
 /** Create one client and share it. A method rejects with a `WritError` if Writ gives no answer. */
 export class Client {
@@ -74,13 +77,6 @@ export class Client {
     return decision;
   }
 
-  /** Passes a message to `onWarning`, unless that has had it. */
-  warnOnce(message: string): void {
-    if (this.#warnings.has(message) || this.#warnings.size >= WARNINGS_MAX) return;
-    this.#warnings.add(message);
-    this.#onWarning(message);
-  }
-
   /** Decides up to 1,000 checks, in order. A deny is `null`. */
   async batch(checks: readonly Check[], options: Consistency = {}): Promise<(Allow | null)[]> {
     return this.#batch({}, checks, options);
@@ -100,7 +96,7 @@ export class Client {
     const isPlan = (reply: Json) => typeof reply.kind === "string" && isObject(reply.tree);
     const body = encoded(request);
     const plan = await this.#read<Plan>("/v1/plan", request, (it) => ({ ...body, ...it }), isPlan);
-    this.#warnOfUndeclared(request.action, plan);
+    this.#warnOfLacked(body, plan);
     return plan;
   }
 
@@ -211,25 +207,42 @@ export class Client {
         Array.isArray(results) && results.length === checks.length && results.every(isDecision),
     );
     return results.map((result, at) => {
-      this.#warnOfUndeclared(questions[at]?.action ?? "", result);
+      this.#warnOfLacked(checks[at] ?? {}, result);
       return allowOrNull({ ...result, ...freshness });
     });
   }
 
   async #decide(path: string, check: (Check | Authentication) & Consistency) {
     const fields = encoded(check);
-    const body = (wait: object) => ({ ...fields, ...wait });
+    // An authentication has no such list, and each key that it omits is unknown.
+    const unknown = "service" in check ? undefined : fields.unknown;
+    const body = (wait: object) => ({ ...fields, unknown, ...wait });
     const decision = await this.#read<Allow | Deny>(path, check, body, isDecision);
-    if ("action" in check) this.#warnOfUndeclared(check.action, decision);
+    this.#warnOfLacked(fields, decision);
     return withClaims(decision, check);
   }
 
-  #warnOfUndeclared(action: string, { undeclared_keys: keys }: Allow | Deny | Plan): void {
-    if (!keys) return;
-    this.warnOnce(
-      `a policy for ${action} uses keys that the resource does not declare, so they are unknown: ` +
-        `${JSON.stringify(keys)}. Correct the policy, declare each, or list it in \`absent\`.`,
-    );
+  #warnOfLacked(
+    { service = "", action = `authentication for ${service}`, unknown = [] }: Asked,
+    answer: Allow | Deny | Plan,
+  ): void {
+    if (answer.undeclared_keys) {
+      this.#warnOnce(
+        `a policy for ${action} tests keys that the request lacks: ` +
+          `${JSON.stringify(answer.undeclared_keys)}. ` +
+          "Give each a value, list it in `absent`, or correct the policy.",
+      );
+    }
+    if ("allowed" in answer && !answer.allowed && !answer.error && unknown.length > 0) {
+      const keys = JSON.stringify(unknown);
+      this.#warnOnce(`${action} was denied while these keys were unknown: ${keys}`);
+    }
+  }
+
+  #warnOnce(message: string): void {
+    if (this.#warnings.has(message) || this.#warnings.size >= WARNINGS_MAX) return;
+    this.#warnings.add(message);
+    this.#onWarning(message);
   }
 
   #read<T extends Freshness>(

@@ -46,6 +46,7 @@ export class DeniedError extends Error {
   override name = "DeniedError";
 
   constructor(readonly deny: Deny) {
-    super(`access denied: ${deny.error?.code ?? deny.verdict}`);
+    const lacked = deny.undeclared_keys ? `, lacking ${deny.undeclared_keys.join(", ")}` : "";
+    super(`access denied: ${deny.error?.code ?? deny.verdict}${lacked}`);
   }
 }

@@ -5,6 +5,7 @@ import type { Duplex } from "node:stream";
 
 import { bodySha256 } from "./body.js";
 import type { Client } from "./client.js";
+import { connectionKeys } from "./connection.js";
 import { DeniedError, RefusedError, TokenRefusedError, WritError } from "./errors.js";
 import {
   checkHeaders,
@@ -17,7 +18,7 @@ import {
   Rule,
 } from "./routes.js";
 import { fill } from "./template.js";
-import type { Allow, Check, Claims, Context, Credential, Subject } from "./types.js";
+import type { Allow, Check, Claims, Credential, Facts, Subject } from "./types.js";
 
 export type { Refusal, Route };
 
@@ -28,7 +29,10 @@ type Supplied = Subject | null | undefined;
 
 export interface MiddlewareOptions {
   client: Client;
-  /** The URL at which clients reach the service, such as `https://shop.example`. */
+  /**
+   * The URL at which clients reach the service, such as `https://shop.example`. Its path is the
+   * prefix that a proxy strips.
+   */
   origin: string;
   /** The first match applies, and a request without one gets a 403. */
   routes: readonly Route[];
@@ -58,8 +62,8 @@ export interface Access {
    * the options `subject` and `visitors` it can hold a `principal`, which only `authorize` refuses.
    */
   subject: Credential;
-  /** The condition keys of the client's connection. */
-  context: Context;
+  /** The condition keys that the request shows. `undefined` is unknown. */
+  context: Facts;
   /** The row that the route's `Resource` loaded. */
   row?: unknown;
   /** The payload of the client's JWT, which Writ has verified, or `{}`. It is not enumerable. */
@@ -88,7 +92,7 @@ export function writMiddleware(options: MiddlewareOptions): Middleware {
   const { onError = console.error } = options;
   const admit = guard(options);
   return (request, response, next) => {
-    admit(request, request.ip)
+    admit(request)
       .then(() => {
         next();
       })
@@ -106,7 +110,7 @@ export function writMiddleware(options: MiddlewareOptions): Middleware {
 
 /**
  * Guards a listener for a server's `upgrade` event, which no Express middleware sees. Rules have
- * the whole path. `aws:SourceIp` is the peer's address, unless an earlier listener sets `ip`.
+ * the whole path. Behind a proxy, `aws:SourceIp` is unknown unless an earlier listener sets `ip`.
  */
 export function writUpgrade(options: MiddlewareOptions, accept: UpgradeListener): UpgradeListener {
   const { onError = console.error } = options;
@@ -120,7 +124,7 @@ export function writUpgrade(options: MiddlewareOptions, accept: UpgradeListener)
     };
     // Node.js has removed its own listener, so a client's reset would end the process.
     socket.on("error", destroy);
-    admit(request, request.ip ?? request.socket.remoteAddress)
+    admit(request)
       .then(() => {
         accept(request, socket, head);
       })
@@ -138,12 +142,12 @@ export function writUpgrade(options: MiddlewareOptions, accept: UpgradeListener)
 /** Returns a function that sets `request.writ`, or rejects. */
 function guard(options: MiddlewareOptions) {
   const { bodyBytesMax = 1 << 20 } = options;
-  if (!/^https?:\/\/[^/?#@\s]+\/?$/.test(options.origin)) {
-    throw new TypeError("the origin must be an http or https URL without a path");
+  if (!/^https?:\/\/[^/?#@\s]+(\/[^/?#\s]+)*\/?$/.test(options.origin)) {
+    throw new TypeError("the origin must be an http or https URL without a query");
   }
   const origin = options.origin.replace(/\/$/, "");
   const rules = options.routes.map((route) => new Rule(route));
-  return async (request: Request, ip: string | undefined): Promise<void> => {
+  return async (request: Request): Promise<void> => {
     const headers = rawHeaders(request);
     checkHeaders(headers, rawTarget(request));
     const [route, values] = find(rules, request.method ?? "", request.url ?? "");
@@ -156,8 +160,7 @@ function guard(options: MiddlewareOptions) {
         ? { principal: ANONYMOUS }
         : await credential(request, headers, origin, bodyBytesMax));
     if (!subject.bearer_token && !subject.principal && !subject.request) throw noCredential();
-    const context: Context = { "aws:SecureTransport": origin.startsWith("https:") };
-    if (ip) context["aws:SourceIp"] = ip.replace(/^::ffff:(?=\d+\.)/, "");
+    const context = connectionKeys(origin, headers, request);
     const { allow, ...loaded } = await checkRoute(options, route, values, request, {
       subject,
       context,
@@ -176,7 +179,7 @@ async function checkRoute(
   route: Exclude<Route, { public: true }>,
   values: PathValues,
   request: Request,
-  caller: { subject: Subject; context: Context },
+  caller: { subject: Subject; context: Facts },
 ): Promise<{ allow: Allow; row?: unknown }> {
   const [{ client }, { subject, context }] = [options, caller];
   if ("authenticated" in route) {
@@ -190,8 +193,7 @@ async function checkRoute(
   };
   const check = { ...subject, context, action };
   if (typeof resource === "string") {
-    const isStrict = absent ? absent.join() !== "*" : resource.includes("{");
-    const keys = isStrict ? { strict: true, absent } : {};
+    const keys = { strict: true, absent };
     const [arn = "", ...others] = resources(resource, values);
     const allow = await ask({ ...check, ...keys, resource: arn }, "denied");
     for (const other of others) await ask({ ...check, ...keys, resource: other }, "denied");

@@ -44,7 +44,7 @@ export const READERS: Record<ItemType, Reader> = {
 };
 
 /** Returns the request with a `context` that JSON carries without loss. */
-export function encoded(request: Keys & { context?: Facts }): object {
+export function encoded(request: Keys & { context?: Facts }): Keys {
   if (!request.context) return request;
   // The entries of a `Map` or a promise would vanish.
   if (Symbol.toStringTag in request.context) throw new TypeError("the context is no plain object");
@@ -55,7 +55,8 @@ export function encoded(request: Keys & { context?: Facts }): object {
   const unreadable = entries.flatMap(([key, value]) => (value === undefined ? [key] : []));
   const unknown =
     unreadable.length > 0 ? unreadable.concat(request.unknown ?? []) : request.unknown;
-  return { ...request, context: Object.fromEntries(entries), unknown };
+  const fields = { context: Object.fromEntries(entries), unknown };
+  return { ...request, ...fields };
 }
 
 /** Returns a row's field as a plan's SQL reads its column. */

@@ -11,5 +11,5 @@ export {
 } from "./errors.js";
 export type { FieldType, ItemType } from "./facts.js";
 export { Resource } from "./resource.js";
-export type { Caller, Column, Declaration, RelatedList } from "./resource.js";
+export type { Caller, Column, Declaration, RelatedList, Write } from "./resource.js";
 export type * from "./types.js";

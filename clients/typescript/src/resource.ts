@@ -2,7 +2,6 @@
 
 import type { IncomingMessage } from "node:http";
 
-import { withClaims } from "./claims.js";
 import type { Client } from "./client.js";
 import { encoded, type FieldType, type ItemType, parsed, READERS, readField } from "./facts.js";
 import { fill, templateProblem } from "./template.js";
@@ -25,11 +24,6 @@ const BATCH_BYTES_MAX = 512 << 10;
 /** A node takes 5,000 values in a check. The rest is for the caller's own context. */
 const ROW_VALUES_MAX = 4800;
 const VARIABLE_TYPES = ["text", "char", "enum", "integer", "uuid"] as const;
-/** It stands for the id of a row that has none yet. */
-const NEW_ID = "*";
-
-/** The values of each condition key. `undefined` is unknown. */
-type Values = Record<string, Value[] | undefined>;
 
 export interface Column<Type = FieldType> {
   type: Type;
@@ -73,6 +67,16 @@ export interface Caller {
   context?: Facts;
 }
 
+/** The steps of a write. All of them must use one open transaction, which the caller commits. */
+export interface Write<Row, Key = void> {
+  /** Inserts or updates the row. For a creation, `read` gets the result, such as the new id. */
+  write: () => Key | PromiseLike<Key>;
+  /** Selects the row with the values of its relations. For an update, it should lock the row. */
+  read: (key: Key) => Row | null | undefined | PromiseLike<Row | null | undefined>;
+  /** Rolls the transaction back. It runs after a deny or an error. */
+  rollback: () => unknown;
+}
+
 /** A field that a row lacks, or that has another type than the declared one, is unknown. */
 export class Resource<Row extends object = object> {
   readonly #fields: ReturnType<typeof planFields>;
@@ -85,7 +89,12 @@ export class Resource<Row extends object = object> {
 
   /** Throws a `TypeError` if a variable is unreadable, because an ARN cannot be unknown. */
   arn(row: Row): string {
-    return this.#arn(row);
+    const { arn, variables } = this.declaration;
+    return fill(arn, (name) => {
+      const values = variables[name] && read(variables[name], row);
+      if (!values) throw new TypeError(`resource ${arn}: the row has no readable \`${name}\``);
+      return values.join("");
+    });
   }
 
   /** Returns the argument for `Client.check` or `Client.require`. */
@@ -93,34 +102,35 @@ export class Resource<Row extends object = object> {
     return { ...subject, ...this.#describe(row, context), action };
   }
 
-  /** Decides on a new row, which needs no id. A deny is `null`. */
-  async checkCreate(
+  /** Writes a new row, and decides on it as the database stored it. A deny is `null`. */
+  async checkCreate<Key>(
     client: Client,
     caller: Caller,
     action: string,
-    row: Partial<Row>,
+    steps: Write<Row, Key>,
     options: Consistency = {},
   ): Promise<Allow | null> {
-    // Only the last variable can be missing: another could name a tenant.
-    const id = /\{([^{]*)\}[^{]*$/.exec(this.declaration.arn)?.[1];
-    const state = [this.#arn(row, id), this.#values(row)] as const;
-    return this.#checkWrite(client, caller, action, [state], options);
+    return orRollBack(steps, async () => {
+      const row = await steps.read(await steps.write());
+      return client.check({ ...this.toCheck(caller, action, found(row)), ...options });
+    });
   }
 
-  /** Allows a change if it allows the row both before and after it. A deny is `null`. */
+  /** Decides on the stored row, writes it, and decides on it again. A deny is `null`. */
   async checkUpdate(
     client: Client,
     caller: Caller,
     action: string,
-    before: Row,
-    after: Row,
+    steps: Omit<Write<Row>, "write"> & Pick<Write<Row, unknown>, "write">,
     options: Consistency = {},
   ): Promise<Allow | null> {
-    if (before === after) throw new TypeError("`before` is the changed row: change a copy");
-    const values = this.#values(after);
-    for (const key of unverified(this.declaration, before, after)) values[key] = undefined;
-    const states = [[this.#arn(before), this.#values(before)], [this.#arn(after), values]] as const;
-    return this.#checkWrite(client, caller, action, states, options);
+    const check = async () =>
+      client.check({ ...this.toCheck(caller, action, found(await steps.read())), ...options });
+    return orRollBack(steps, async () => {
+      if (!(await check())) return null;
+      await steps.write();
+      return check();
+    });
   }
 
   /** Returns the argument for `Client.plan`. */
@@ -149,50 +159,10 @@ export class Resource<Row extends object = object> {
     return rows.map((_, at) => new Set(actions.filter((_, i) => allows[at * actions.length + i])));
   }
 
-  async #checkWrite(
-    client: Client,
-    { subject, context }: Caller,
-    action: string,
-    states: readonly (readonly [string, Values])[],
-    options: Consistency,
-  ): Promise<Allow | null> {
-    const checks = states.map((state) => ({ ...this.#question(...state, context), action }));
-    const allows = await client.batchFor(subject, checks, options);
-    const values = Object.entries(states[allows.indexOf(null)]?.[1] ?? {});
-    const unknown = values.flatMap(([key, known]) => (known ? [] : [key]));
-    if (unknown.length > 0) {
-      client.warnOnce(
-        `${action} was denied for a row with unknown keys: ${JSON.stringify(unknown)}. ` +
-          "Give each a value, and load each parent. A parent needs `keys`, and must exist.",
-      );
-    }
-    const last = allows.at(-1);
-    return last && !allows.includes(null) ? withClaims(last, subject) : null;
-  }
-
-  /** The variable `id` may be missing. */
-  #arn(row: object, id?: string): string {
-    const { arn, variables } = this.declaration;
-    return fill(arn, (name) => {
-      const variable = variables[name];
-      if (variable && name === id && (fieldOf(variable, row) ?? null) === null) return NEW_ID;
-      const values = variable && read(variable, row);
-      if (!values) throw new TypeError(`resource ${arn}: the row has no readable \`${name}\``);
-      return values.join("");
-    });
-  }
-
-  #values(row: object): Values {
-    const sources = Object.entries(this.declaration.attributes ?? {});
-    return Object.fromEntries(sources.map(([key, source]) => [key, read(source, row)]));
-  }
-
   #describe(row: Row, shared: Facts | undefined): Omit<Question, "action"> {
-    return this.#question(this.#arn(row), this.#values(row), shared);
-  }
-
-  #question(resource: string, own: Values, shared: Facts | undefined): Omit<Question, "action"> {
-    const [context, keys] = [{ ...shared }, Object.entries(own)];
+    const [resource, context] = [this.arn(row), { ...shared }];
+    const sources = Object.entries(this.declaration.attributes ?? {});
+    const keys = sources.map(([key, source]) => [key, read(source, row)] as const);
     keys.sort(([, one], [, other]) => (one?.length ?? 0) - (other?.length ?? 0));
     let count = 0;
     for (const [key, values] of keys) {
@@ -203,21 +173,28 @@ export class Resource<Row extends object = object> {
   }
 }
 
-/** Returns the keys from other tables that may still be those of an earlier parent. */
-function unverified(declaration: Declaration<unknown>, before: object, after: object): string[] {
-  const { variables, attributes = {} } = declaration;
-  const tableOf = ({ column }: Column) => column.replace(/\.?[^.]*$/, "");
-  const tables = new Set(["", ...Object.values(variables).map(tableOf)]);
-  const isKept = (references: string) => (source: Column | RelatedList) =>
-    "column" in source &&
-    [references, references.replace(/.*\./, "")].includes(source.column) &&
-    JSON.stringify(read(source, before) ?? 0) === JSON.stringify(read(source, after) ?? 1);
-  const isVerified = (source: Column | RelatedList) =>
-    "column" in source
-      ? tables.size === 1 || tables.has(tableOf(source))
-      : (source.keys ??
-        Object.values({ ...variables, ...attributes }).some(isKept(source.relation.references)));
-  return Object.entries(attributes).flatMap(([key, source]) => (isVerified(source) ? [] : [key]));
+async function orRollBack(
+  steps: Record<keyof Write<unknown>, (key: never) => unknown> & { rollback: () => unknown },
+  decide: () => Promise<Allow | null>,
+): Promise<Allow | null> {
+  if ([steps.write, steps.read, steps.rollback].some((step) => typeof step !== "function")) {
+    throw new TypeError(
+      "the check of a write needs the row as the database stored it: " +
+        "pass `{ write, read, rollback }` of one transaction in place of rows",
+    );
+  }
+  let allow: Allow | null = null;
+  try {
+    allow = await decide();
+    return allow;
+  } finally {
+    if (!allow) await steps.rollback();
+  }
+}
+
+function found<Row>(row: Row | null | undefined): Row {
+  if (!row) throw new TypeError("`read` found no row: it must use the transaction of the write");
+  return row;
 }
 
 function findProblem(declaration: Declaration<unknown>): string | undefined {

@@ -21,7 +21,7 @@ export type Route = { methods: readonly string[]; path: string } & (
   | {
       action: string;
       resource: string;
-      /** Other resource keys are unknown. The default is `[]` with a variable, and else `["*"]`. */
+      /** The keys that the resource lacks. All others are unknown. */
       absent?: readonly string[];
       public?: never;
     }
@@ -78,6 +78,9 @@ const RESERVED_HEADERS = new Set([
   "x-writ-principal",
 ]);
 const VARIABLE_SEGMENT = /^\{(?:\*(?!.*:))?([\w-]+)(?::int|:uuid)?\}$/;
+/** The spellings that frameworks parse as an integer or a UUID. */
+const ANY_INTEGER = /^\s*([+-]?\d+(?:_\d+)*)(?:\.0+)?\s*$/;
+const ANY_UUID = /^(?:urn:uuid:)?\{?([\da-f]{32})\}?$/i;
 const AMBIGUOUS_ESCAPED = /;|%(2[d-f]|3[0-9]|[46][1-9a-f]|[57][0-9a]|5f)/i;
 const AMBIGUOUS_DECODED = /[\\\p{Cc}]|\/\/|\/\s*\.\.?\s*(\/|;|$)|%(2[5ef]|5c)/iu;
 
@@ -152,10 +155,23 @@ export function find(rules: readonly Rule[], method: string, target: string): [R
     : new Rejection(403, "no rule matches the request", { reason: "no_rule" });
 }
 
-/** Returns the ARNs that a request needs. The application may ignore a slash after `{*name}`. */
-export function resources(template: string, values: PathValues): Set<string> {
-  const value = (name: string) => values[name] ?? "";
-  return new Set([fill(template, value), fill(template, (name) => withoutFinalSlash(value(name)))]);
+/** Returns the ARNs that a request needs: one for each way in which to read its values. */
+export function resources(template: string, values: PathValues): string[] {
+  let all: PathValues[] = [{}];
+  for (const [name, value] of Object.entries(values)) {
+    if (!template.includes(`{${name}}`)) continue;
+    all = all.flatMap((others) => readings(value).map((one) => ({ ...others, [name]: one })));
+  }
+  return all.map((one) => fill(template, (name) => one[name] ?? ""));
+}
+
+/** Returns the value, and each other one as which the application may read it. */
+function readings(value: string): string[] {
+  // The application may ignore a slash at the end of `{*name}`.
+  const bare = withoutFinalSlash(value);
+  const digits = ANY_INTEGER.exec(bare)?.[1]?.replaceAll("_", "");
+  const uuid = READERS.uuid(ANY_UUID.exec(bare.replaceAll("-", ""))?.[1]);
+  return [...new Set([value, bare, String(digits ? BigInt(digits) : bare), String(uuid ?? bare)])];
 }
 
 /** Takes the values of each header under its lower-case name, and the raw path and query. */

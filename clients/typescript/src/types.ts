@@ -41,7 +41,7 @@ export type Facts = Record<string, Fact | readonly Fact[]>;
 
 /** The meaning of the condition keys that a request omits. */
 export type Keys = {
-  /** An omitted resource key is unknown: it can satisfy a `Deny`, and never an `Allow`. */
+  /** By default an omitted key is unknown: it can satisfy a `Deny`, and never an `Allow`. */
   strict?: boolean;
   /** A final `*` covers each key with that prefix that has no value. */
   absent?: readonly string[];
@@ -150,7 +150,7 @@ interface Decided extends Freshness {
   explanation?: Record<string, unknown>;
   /** Set if the `bearer_token` is a JWT that Writ has verified. It is not enumerable. */
   claims?: Claims;
-  /** The resource keys that policies use, and that a denied strict check omitted. */
+  /** For a deny: the keys that the check omitted, and that could have changed the verdict. */
   undeclared_keys?: string[];
 }
 
@@ -175,7 +175,7 @@ export interface Plan extends Freshness {
   parameters?: string[];
   principal?: string;
   error?: ErrorDetail;
-  /** The resource keys that policies use, and that a strict request omitted. */
+  /** The keys that policies test, and that the request omitted. */
   undeclared_keys?: string[];
 }
 

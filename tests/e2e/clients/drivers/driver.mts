@@ -76,10 +76,23 @@ async function askAboutRows(client: writ.Client, { resource, actions, rows, ...s
 }
 
 async function askAboutWrite(client: writ.Client, { resource, action, rows, ...subject }: any) {
-  const allow = await (rows.length === 1
-    ? declare(resource).checkCreate(client, { subject }, action, rows[0])
-    : declare(resource).checkUpdate(client, { subject }, action, rows[0], rows[1]));
-  return { truthy: Boolean(allow), claims: allow?.claims };
+  let rolled_back = false;
+  const [declared, live] = [declare(resource), rows[0]];
+  const write = () => overwrite(live, structuredClone(rows.at(-1)));
+  const steps = { write, read: () => live, rollback: () => (rolled_back = true) };
+  const reply = await (rows.length === 1
+    ? declared.checkCreate(client, { subject }, action, steps)
+    : declared.checkUpdate(client, { subject }, action, steps)
+  ).then((allow) => ({ truthy: Boolean(allow), claims: allow?.claims }), failure);
+  return { ...reply, rolled_back };
+}
+
+function overwrite(live: any, row: any) {
+  for (const [name, old] of Object.entries(live)) {
+    if (Array.isArray(old)) row[name] = (old.splice(0, Infinity, ...row[name]), old);
+    delete live[name];
+  }
+  Object.assign(live, row);
 }
 
 async function fromCookie({ headers }: IncomingMessage) {
@@ -96,13 +109,19 @@ async function serve({ client: index, body_bytes_max: bodyBytesMax, mount, ...re
       response.status(418).json({ action: null, ...refusal });
   }
   const app = express();
+  if (rest.peer === "proxy") app.set("trust proxy", ["127.0.0.1", "10.0.0.2"]);
+  app.use(({ socket }, _, next) => {
+    // A Unix socket has no such address.
+    if (rest.peer === "none") Object.defineProperty(socket, "remoteAddress", { value: undefined });
+    next();
+  });
   app.use(mount ?? "/", writMiddleware(options));
   app.use(express.text({ type: () => true, limit: "2mb" }));
   app.use(mount ?? "/", async (request, response) => {
     const [body, access] = [request.body ?? "", request.writ];
     if (!access) return void response.json({ body });
     const { principal, subject, context, row, claims } = access;
-    const check = { ...subject, context, action: "shop:Again", resource: "*" };
+    const check = { ...subject, context, action: "shop:Again", resource: "*", absent: ["*"] };
     const again = await ("principal" in subject ? client.check(check) : client.authorize(check));
     response.json({ body, principal, row, claims, again: Boolean(again), text: show(access) });
   });
