@@ -26,6 +26,7 @@ POLICIES = int(os.environ.get("WRIT_VERDICT_POLICIES", "50"))
 READ = "docs:Read"
 NOON_IN_KIRIBATI = datetime.fromisoformat("2030-01-02T12:00:00+14:00")
 ZONELESS = ["sqlite", "mariadb", "mysql"]
+MYSQL = pytest.param("mysql", marks=pytest.mark.soak("WRIT_PROGRAMS"))
 PARENT_KEYS = ["docs:org", "docs:members"]
 
 
@@ -40,10 +41,7 @@ def node(tmp_path_factory, installed):
 @pytest.fixture(
     scope="module",
     # MariaDB stands for MySQL in `./test all`.
-    params=[
-        pytest.param(name, marks=pytest.mark.soak("WRIT_PROGRAMS")) if name == "mysql" else name
-        for name in DATABASES
-    ],
+    params=[MYSQL if name == "mysql" else name for name in DATABASES],
 )
 def db(request):
     with open_engine(request.param) as engine, Session(engine) as db:
@@ -191,6 +189,20 @@ def compare(application, random, statements, claim, claims):
     assert fewer <= allowed
     counts["narrowed by a claim"] += fewer < allowed
     return counts
+
+
+@pytest.mark.parametrize("db", [MYSQL], indirect=True)
+def test_every_way_of_mysql_to_run_a_subquery_keeps_the_filter(node, db):
+    notes = Application(node, db).notes
+    readers = {"ForAllValues:StringEquals": {"docs:readers": ["group/red", "group/blue"]}}
+    node.set_policy("user", "ada", allow("*"), deny("*", Condition=readers))
+    where = notes.filter(node.writ.plan(**notes.plan(READ, principal=node.ada)))
+    wanted, connection = plain(db, where), db.connection()
+    # This makes MySQL choose the strategy that it otherwise picks only for some statistics.
+    connection.exec_driver_sql("SET optimizer_switch = 'firstmatch=off'")
+    found = [query(db, where) for query in QUERIES]
+    connection.exec_driver_sql("SET optimizer_switch = 'default'")
+    assert found == [wanted] * len(QUERIES) and 0 < len(wanted) < len(IDS)
 
 
 def test_the_check_of_a_write_agrees_with_a_check_of_the_stored_row(node, db):

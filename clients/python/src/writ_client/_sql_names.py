@@ -113,13 +113,24 @@ def _compile(element: _Filled, compiler: SQLCompiler, **options: Any) -> str:
     # This holds the query's loader criteria, which would hide related rows from a `Deny`.
     criteria, compiler._global_attributes = compiler._global_attributes, {}
     try:
-        return re.sub(
+        filled = re.sub(
             r"\?(\d+)",
             lambda place: compiler.process(parts[int(place[1])], **options),
             compiler.process(text, **options),
         )
     finally:
         compiler._global_attributes = criteria
+    # In an outer join's `ON`, MySQL can drop a subquery that it turns into a semijoin.
+    is_at_risk = compiler.dialect.name == "mysql" and any(isinstance(it, _Sealed) for it in parts)
+    if is_at_risk and compiler.stack and _is_outer(element, compiler.stack[-1]):
+        return f"COALESCE({filled}, 0)"
+    return filled
+
+
+def _is_outer(element: _Filled, level: Any) -> bool:
+    """Returns true if the filter's table is on the optional side of an outer join."""
+    joins = (one for one in level["asfrom_froms"] if isinstance(one, sql.Join) and one.isouter)
+    return any(set(one.right._from_objects) & set(element._from_objects) for one in joins)
 
 
 def _is_unjoined(element: _Filled, level: Any) -> bool:
