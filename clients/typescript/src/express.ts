@@ -194,7 +194,7 @@ async function checkRoute(
   const check = { ...subject, context, action };
   if (typeof resource === "string") {
     const keys = { strict: true, absent };
-    const [arn = "", ...others] = resources(resource, values);
+    const [arn = "", ...others] = resources(route.path, resource, values);
     const allow = await ask({ ...check, ...keys, resource: arn }, "denied");
     for (const other of others) await ask({ ...check, ...keys, resource: other }, "denied");
     return { allow };

@@ -14,8 +14,9 @@ import { fill, templateProblem } from "./template.js";
  * Maps requests to an action and a resource, or declares that they need no credential.
  *
  * `GET` includes `HEAD`. In `path`, `{name}` matches one segment and a final `{*name}` matches the
- * rest. `{name:int}` and `{name:uuid}` refuse all but one spelling of such a value. In a `resource`
- * that is text, `{name}` stands for the decoded value. A `Resource` loads its row instead.
+ * rest. `{name:int}` and `{name:uuid}` refuse all but one spelling of such a value. Without a type,
+ * the client also needs the permission on that spelling; with `{name:text}` it does not. In a
+ * `resource` that is text, `{name}` stands for the decoded value. A `Resource` loads its row.
  */
 export type Route = { methods: readonly string[]; path: string } & (
   | {
@@ -77,10 +78,9 @@ const RESERVED_HEADERS = new Set([
   "x-rewrite-url",
   "x-writ-principal",
 ]);
-const VARIABLE_SEGMENT = /^\{(?:\*(?!.*:))?([\w-]+)(?::int|:uuid)?\}$/;
-/** The spellings that frameworks parse as an integer or a UUID. */
-const ANY_INTEGER = /^\s*([+-]?\d+(?:_\d+)*)(?:\.0+)?\s*$/;
-const ANY_UUID = /^(?:urn:uuid:)?\{?([\da-f]{32})\}?$/i;
+const VARIABLE_SEGMENT = /^\{(?:\*(?!.*:))?([\w-]+)(?::int|:uuid|:text)?\}$/;
+/** The most resources that one path can stand for. */
+const READINGS_MAX = 32;
 const AMBIGUOUS_ESCAPED = /;|%(2[d-f]|3[0-9]|[46][1-9a-f]|[57][0-9a]|5f)/i;
 const AMBIGUOUS_DECODED = /[\\\p{Cc}]|\/\/|\/\s*\.\.?\s*(\/|;|$)|%(2[5ef]|5c)/iu;
 
@@ -156,11 +156,14 @@ export function find(rules: readonly Rule[], method: string, target: string): [R
 }
 
 /** Returns the ARNs that a request needs: one for each way in which to read its values. */
-export function resources(template: string, values: PathValues): string[] {
-  let all: PathValues[] = [{}];
+export function resources(path: string, template: string, values: PathValues): string[] {
+  let all = [values];
   for (const [name, value] of Object.entries(values)) {
-    if (!template.includes(`{${name}}`)) continue;
+    if (!template.includes(`{${name}}`) || path.includes(`{${name}:`)) continue;
     all = all.flatMap((others) => readings(value).map((one) => ({ ...others, [name]: one })));
+    if (all.length > READINGS_MAX) {
+      throw new Rejection(400, "too many segments have a second spelling");
+    }
   }
   return all.map((one) => fill(template, (name) => one[name] ?? ""));
 }
@@ -169,9 +172,12 @@ export function resources(template: string, values: PathValues): string[] {
 function readings(value: string): string[] {
   // The application may ignore a slash at the end of `{*name}`.
   const bare = withoutFinalSlash(value);
-  const digits = ANY_INTEGER.exec(bare)?.[1]?.replaceAll("_", "");
-  const uuid = READERS.uuid(ANY_UUID.exec(bare.replaceAll("-", ""))?.[1]);
-  return [...new Set([value, bare, String(digits ? BigInt(digits) : bare), String(uuid ?? bare)])];
+  const [all, text] = [new Set([value, bare]), bare.trim().toLowerCase()];
+  const digits = /^[+-]?[\p{N}_]+(?=(\.0*)?$)/u.exec(text)?.[0].replaceAll("_", "") ?? "";
+  if (/[^\d+-]/.test(digits)) throw new Rejection(400, "a number has digits outside ASCII");
+  if (/\d/.test(digits)) all.add(String(BigInt(digits)));
+  const uuid = READERS.uuid(/^[{}]*([^{}]*)[{}]*$/.exec(text.replace(/urn:|uuid:|-/g, ""))?.[1]);
+  return [...(uuid ? all.add(String(uuid)) : all)];
 }
 
 /** Takes the values of each header under its lower-case name, and the raw path and query. */
@@ -215,8 +221,8 @@ function findProblem(route: Route, names: string[]): string | undefined {
     return "the path must start with a slash and have no ambiguous segment";
   }
   if (/[{}*?%]/.test(literals.join("")) || segments.slice(0, -1).join("").includes("{*")) {
-    return "a segment must be unescaped text, `{name}`, `{name:int}`, `{name:uuid}` " +
-      "or a final `{*name}`";
+    return "a segment must be unescaped text, `{name}`, `{name:int}`, `{name:uuid}`, " +
+      "`{name:text}` or a final `{*name}`";
   }
   if (new Set(names).size < names.length) return "the path repeats a variable";
   if (route.public === true) {

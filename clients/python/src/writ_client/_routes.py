@@ -5,7 +5,9 @@ Nothing is normalized. A request that the application might read as another one 
 
 import inspect
 import itertools
+import math
 import re
+import unicodedata
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from typing import Literal, Self
@@ -25,12 +27,11 @@ RESERVED_HEADERS = {
     "x-rewrite-url",
     "x-writ-principal",
 }
-VARIABLE = re.compile(r"\{(\*?)([\w-]+)(?::(int|uuid))?\}", re.ASCII)
+VARIABLE = re.compile(r"\{(\*?)([\w-]+)(?::(int|uuid|text))?\}", re.ASCII)
 INTEGER = re.compile(r"0|-?[1-9][0-9]{0,18}")
 LOWER_CASE_UUID = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}")
-# The spellings that frameworks parse as an integer or a UUID.
-ANY_INTEGER = re.compile(r"\s*(?:\+|(-))?([0-9]+(?:_[0-9]+)*)(?:\.0+)?\s*")
-ANY_UUID = re.compile(r"(?:urn:uuid:)?\{?([0-9a-f]{32})\}?")
+# The most resources that one path can stand for.
+READINGS_MAX = 32
 AMBIGUOUS_ESCAPED = re.compile(r";|%(?![0-9a-f]{2})|%(2[d-f]|3[0-9]|[46][1-9a-f]|[57][0-9a]|5f)")
 AMBIGUOUS_DECODED = re.compile(r"[\\\x00-\x1f\x7f-\x9f]|//|/\s*\.\.?\s*(/|;|$)|%(2[5ef]|5c)")
 Reason = Literal[
@@ -83,7 +84,7 @@ class Route:
 
     With a `Resource`, the middleware loads the row and checks its keys. With an ARN, every
     resource key is unknown unless `absent` covers it, and an untyped variable that spells an
-    integer or a UUID also needs the permission on the plain spelling.
+    integer or a UUID also needs the permission on the plain spelling. `{name:text}` does not.
     """
 
     def __init__(
@@ -106,7 +107,8 @@ class Route:
         self._types = {name: kind for _, name, kind in VARIABLE.findall(path) if kind}
         if self.declaration:
             for name, field in self.declaration.variables.items():
-                self._types.setdefault(name, field.type)
+                if self._types.get(name, "text") == "text":
+                    self._types[name] = field.type
         if problem := self._problem():
             raise ValueError(f"route {path}: {problem}")
         self._pattern, self._folded = _pattern(path), _pattern(_fold(path))
@@ -132,6 +134,12 @@ class Route:
     def checks(self, values: dict[str, str]) -> list[Check]:
         """Returns the checks of a request without a row."""
         names = list(dict.fromkeys(name for _, name, _ in VARIABLE.findall(self.resource)))
+        readings = [
+            [values.get(name, "")] if name in self._types else _readings(values.get(name, ""))
+            for name in names
+        ]
+        if math.prod(map(len, readings)) > READINGS_MAX:
+            raise RejectionError(400, "too many segments have a second spelling")
         check: Check = {
             "action": self.action,
             "resource": "",
@@ -140,7 +148,7 @@ class Route:
         }
         return [
             {**check, "resource": _filled(self.resource, dict(zip(names, one, strict=True)))}
-            for one in itertools.product(*(_readings(values.get(name, "")) for name in names))
+            for one in itertools.product(*readings)
         ]
 
     def _problem(self) -> str | None:
@@ -221,11 +229,20 @@ def _readings(value: str) -> list[str]:
     """Returns the value, and each other one as which the application may read it."""
     # The application may ignore a slash at the end of `{*name}`.
     readings = [value, bare := value.rstrip("/")]
-    if found := ANY_INTEGER.fullmatch(bare):
-        digits = found[2].replace("_", "").lstrip("0")
-        readings.append((found[1] or "") + digits if digits else "0")
-    if found := ANY_UUID.fullmatch(bare.lower().replace("-", "")):
-        readings.append(str(UUID(found[1])))
+    whole, _, fraction = bare.strip().partition(".")
+    digits = re.sub(r"^[+-]|_", "", whole)
+    if (
+        digits
+        and all(unicodedata.category(it)[0] == "N" for it in digits)
+        and not fraction.strip("0")
+    ):
+        if not digits.isascii():
+            raise RejectionError(400, "a number has digits outside ASCII")
+        plain = digits.lstrip("0")
+        readings.append("-" * whole.startswith("-") + plain if plain else "0")
+    digits = re.sub("urn:|uuid:", "", bare.strip().lower()).strip("{}").replace("-", "")
+    if re.fullmatch("[0-9a-f]{32}", digits):
+        readings.append(str(UUID(digits)))
     return list(dict.fromkeys(readings))
 
 
