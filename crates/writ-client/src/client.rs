@@ -29,7 +29,7 @@ const CHANGES: &str = "/v1/changes";
 pub struct Client {
     nodes: Arc<Nodes>,
     tokens: Arc<Tokens>,
-    pub(crate) warnings: Arc<Warnings>,
+    warnings: Arc<Warnings>,
     timeout: Duration,
 }
 
@@ -96,12 +96,12 @@ impl Client {
 
     /// Decides one check.
     pub async fn check(&self, check: &Check) -> Result<Decision, Error> {
-        self.decide("/v1/check", check, check).await
+        self.decide("/v1/check", check, check, &[]).await
     }
 
     /// Verifies a client's request or bearer token, and decides for that client.
     pub async fn authorize(&self, check: &Check) -> Result<Decision, Error> {
-        self.decide("/v1/authorize", check, check).await
+        self.decide("/v1/authorize", check, check, &[]).await
     }
 
     /// Allows any valid caller of your account, unless a policy denies it every action. `service`
@@ -109,14 +109,19 @@ impl Client {
     pub async fn authenticate(&self, caller: &Caller, service: &str) -> Result<Decision, Error> {
         let mut body = json!(caller.subject);
         (body["service"], body["context"]) = (service.into(), json!(caller.context));
-        let decision = self.one("/v1/authenticate", &body, &caller.consistency_token).await;
-        decision.map(|it: Decision| it.with_claims(&caller.subject))
+        let decision = self.one("/v1/authenticate", &body, &caller.consistency_token).await?;
+        self.warnings.decided(service, &caller.unknown, &decision);
+        Ok(decision.with_claims(&caller.subject))
     }
 
     /// Decides up to 1,000 checks, in order. Each answer covers the tokens of all checks.
     pub async fn batch(&self, checks: &[Check]) -> Result<Vec<Decision>, Error> {
         let given = checks.iter().filter_map(|check| check.consistency_token.clone()).collect();
-        self.many(json!({}), checks, given).await
+        let decisions = self.many(json!({}), checks, given).await?;
+        for (check, decision) in checks.iter().zip(&decisions) {
+            self.warnings.decided(&check.action, &[], decision);
+        }
+        Ok(decisions)
     }
 
     /// Decides one check with absent and unknown keys, for any subject.
@@ -125,7 +130,7 @@ impl Client {
             Subject::Principal(_) => "/v1/check",
             Subject::Request(_) | Subject::BearerToken(_) => "/v1/authorize",
         };
-        self.decide(path, typed, &typed.check).await
+        self.decide(path, typed, &typed.check, &typed.unknown).await
     }
 
     /// As [`Self::batch`]. The request carries the first check's subject only once.
@@ -138,21 +143,23 @@ impl Client {
         let given = checks.iter().filter_map(|it| it.check.consistency_token.clone()).collect();
         let decisions = self.many(shared, &items, given).await?;
         for (typed, decision) in checks.iter().zip(&decisions) {
-            self.warnings.undeclared(&typed.check.action, &decision.undeclared_keys);
+            self.warnings.decided(&typed.check.action, &typed.unknown, decision);
         }
         Ok(decisions)
     }
 
     /// Returns a filter for the rows that a check would allow.
     pub async fn plan(&self, request: &PlanRequest) -> Result<Plan, Error> {
-        self.one("/v1/plan", request, &request.consistency_token).await
+        let plan: Plan = self.one("/v1/plan", request, &request.consistency_token).await?;
+        self.warnings.lacked(&request.action, &plan.undeclared_keys);
+        Ok(plan)
     }
 
     /// As [`Self::plan`], with every column type and with relations.
     pub async fn plan_typed(&self, typed: &TypedPlanRequest) -> Result<Plan, Error> {
         let plan: Plan =
             self.one("/v1/plan", &typed.body(), &typed.request.consistency_token).await?;
-        self.warnings.undeclared(&typed.request.action, &plan.undeclared_keys);
+        self.warnings.lacked(&typed.request.action, &plan.undeclared_keys);
         Ok(plan)
     }
 
@@ -248,9 +255,10 @@ impl Client {
         path: &str,
         request: &impl Serialize,
         check: &Check,
+        unknown: &[String],
     ) -> Result<Decision, Error> {
         let decision: Decision = self.one(path, request, &check.consistency_token).await?;
-        self.warnings.undeclared(&check.action, &decision.undeclared_keys);
+        self.warnings.decided(&check.action, unknown, &decision);
         Ok(decision.with_claims(&check.subject))
     }
 

@@ -66,7 +66,7 @@ pub enum InvalidSetting {
         cause: String,
     },
     /// The origin is malformed.
-    #[error("the origin must be an http or https URL without a path")]
+    #[error("the origin must be an http or https URL without a query")]
     Origin,
     /// A rule is malformed.
     #[error("route {path}: {problem}")]

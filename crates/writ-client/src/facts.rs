@@ -9,7 +9,7 @@ use serde_json::Value;
 use time::OffsetDateTime;
 
 /// A node would refuse a whole batch for one longer value.
-const VALUE_BYTES_MAX: usize = 2048;
+pub(crate) const VALUE_BYTES_MAX: usize = 2048;
 
 /// The value of a condition key or of a row's field. `None` is absent, and NaN is unknown.
 #[derive(Clone, Debug, PartialEq)]
@@ -225,7 +225,7 @@ impl From<Value> for Fact {
     }
 }
 
-fn uuid(text: &str) -> Option<String> {
+pub(crate) fn uuid(text: &str) -> Option<String> {
     let lengths: Vec<_> = text.split('-').map(str::len).collect();
     let digits = text.replace('-', "").to_ascii_lowercase();
     let is_uuid = matches!(lengths[..], [32] | [8, 4, 4, 4, 12])

@@ -46,7 +46,7 @@ pub use self::{
     requests::{
         Check, ColumnType, Context, Dialect, PlanRequest, SignedRequest, Stage, Subject, Wait,
     },
-    resource::{Caller, Resource, ResourceBuilder},
+    resource::{Caller, Resource, ResourceBuilder, WriteError, Written},
     template::Variables,
     typed::{Relation, TypedCheck, TypedPlanRequest},
 };

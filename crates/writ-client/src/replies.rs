@@ -35,7 +35,7 @@ pub struct Decision {
     /// The payload of the subject's bearer token, if that is a JWT which Writ has verified.
     #[serde(skip)]
     pub claims: Claims,
-    /// The resource keys that policies use, and that a denied strict check omitted.
+    /// For a deny: the keys that the check omitted, and that could have changed the verdict.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub undeclared_keys: Vec<String>,
 }
@@ -111,7 +111,7 @@ pub struct Plan {
     pub consistency_token: String,
     /// The age of the node's news from the writers.
     pub staleness_ms: u64,
-    /// The resource keys that policies use, and that a strict request omitted.
+    /// The keys that policies test, and that the request omitted.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub undeclared_keys: Vec<String>,
 }

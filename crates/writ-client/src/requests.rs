@@ -76,7 +76,8 @@ pub struct Check {
     pub action: String,
     /// An ARN or `*`.
     pub resource: String,
-    /// The condition keys that the service supplies.
+    /// The condition keys that the service supplies. An empty list is absent, and an omitted key is
+    /// unknown.
     pub context: Context,
     /// The resource's policy, as JSON text.
     pub resource_policy: Option<String>,

@@ -10,6 +10,7 @@ use http::request::Parts;
 use serde_json::json;
 use tower::BoxError;
 
+pub use self::writes::{WriteError, Written};
 use crate::{
     Check, Client, Context, Dialect, Error, Fact, FieldType, InvalidSetting, PlanRequest, Relation,
     Subject, Type, TypedCheck, TypedPlanRequest, Variables, template,
@@ -20,8 +21,6 @@ const BATCH_CHECKS_MAX: usize = 1000;
 const BATCH_BYTES_MAX: usize = 512 << 10;
 /// A node takes 5,000 values in a check. The rest is for the caller's own context.
 const ROW_VALUES_MAX: usize = 4800;
-/// It stands for the id of a row that has none yet.
-const NEW_ID: &str = "*";
 
 /// The application's search for a row or a subject.
 pub(crate) type Lookup<T> = Pin<Box<dyn Future<Output = Result<Option<T>, BoxError>> + Send>>;
@@ -65,6 +64,8 @@ pub struct Caller {
     pub subject: Subject,
     /// The condition keys of its connection.
     pub context: Context,
+    /// The keys that its connection leaves in doubt. No entry in `absent` covers them.
+    pub unknown: Vec<String>,
     /// Each answer covers these writes too.
     pub consistency_token: Option<String>,
 }
@@ -74,8 +75,6 @@ struct Field<R> {
     kind: FieldType,
     /// A relation has none.
     column: Option<String>,
-    /// True if `get` compares the row's foreign key with that of the loaded parent.
-    compares_keys: bool,
     get: Box<dyn Fn(&R) -> Fact + Send + Sync>,
 }
 
@@ -91,7 +90,12 @@ impl<R> Resource<R> {
     /// # Errors
     /// When a variable is unreadable, because an ARN cannot be unknown.
     pub fn arn(&self, row: &R) -> Result<String, Error> {
-        self.arn_without(None, row)
+        let value = |field: &Field<R>| match field.read(row) {
+            Some(values) => Ok((field.name.clone(), values.concat())),
+            None => Err(Error::UnreadableRow { variable: field.name.clone() }),
+        };
+        let values = self.0.variables.iter().map(value).collect::<Result<_, _>>()?;
+        Ok(template::fill(&self.0.arn, &values))
     }
 
     /// Returns the argument for [`Client::check_typed`].
@@ -99,12 +103,21 @@ impl<R> Resource<R> {
     /// # Errors
     /// As [`Self::arn`].
     pub fn to_check(&self, caller: &Caller, action: &str, row: &R) -> Result<TypedCheck, Error> {
-        Ok(self.with_facts(caller.check(action, self.arn(row)?), |field| field.read(row)))
+        let absent = self.0.absent.clone();
+        let check = TypedCheck { absent, ..caller.check(action, self.arn(row)?) };
+        let mut keys = Vec::from_iter(self.0.attributes.iter().map(|it| (&it.name, it.read(row))));
+        keys.sort_by_key(|(_, values)| values.as_ref().map(Vec::len));
+        let mut count = 0;
+        Ok(keys.into_iter().fold(check, |check, (key, values)| {
+            count += values.as_ref().map_or(0, Vec::len);
+            let values = values.filter(|_| count <= ROW_VALUES_MAX);
+            check.with_fact(key, values.map_or(Fact::Unknown, Fact::from))
+        }))
     }
 
     /// Returns the argument for [`Client::plan_typed`].
     pub fn to_plan(&self, caller: &Caller, action: &str, dialect: Dialect) -> TypedPlanRequest {
-        let Caller { subject, context, consistency_token } = caller.clone();
+        let Caller { subject, context, unknown, consistency_token } = caller.clone();
         let columns = self.0.columns().map(|(field, column)| (field.name.clone(), column.clone()));
         let request = PlanRequest {
             columns: columns.collect(),
@@ -115,7 +128,7 @@ impl<R> Resource<R> {
             ..PlanRequest::new(subject, action, &self.0.arn)
         };
         let (types, relations) = (self.0.types(), self.0.relations.clone());
-        TypedPlanRequest { strict: true, types, relations, ..request.into() }
+        TypedPlanRequest { unknown, types, relations, ..request.into() }
     }
 
     /// Returns the allowed actions of each row, for any number of rows.
@@ -147,35 +160,6 @@ impl<R> Resource<R> {
         Ok(rows.iter().map(|_| actions.iter().copied().filter(&mut is_allowed).collect()).collect())
     }
 
-    /// The variable `id` may be missing.
-    fn arn_without(&self, id: Option<&str>, row: &R) -> Result<String, Error> {
-        let is_missing =
-            |field: &Field<R>| matches!((field.get)(row), Fact::Absent | Fact::Unknown);
-        let value = |field: &Field<R>| match field.read(row) {
-            _ if id == Some(&field.name) && is_missing(field) => Ok(NEW_ID.to_owned()),
-            Some(values) => Ok(values.concat()),
-            None => Err(Error::UnreadableRow { variable: field.name.clone() }),
-        };
-        let values = self.0.variables.iter().map(|field| Ok((field.name.clone(), value(field)?)));
-        Ok(template::fill(&self.0.arn, &values.collect::<Result<_, Error>>()?))
-    }
-
-    fn with_facts(
-        &self,
-        check: TypedCheck,
-        read: impl Fn(&Field<R>) -> Option<Vec<String>>,
-    ) -> TypedCheck {
-        let check = TypedCheck { strict: true, absent: self.0.absent.clone(), ..check };
-        let mut keys = Vec::from_iter(self.0.attributes.iter().map(|it| (&it.name, read(it))));
-        keys.sort_by_key(|(_, values)| values.as_ref().map(Vec::len));
-        let mut count = 0;
-        keys.into_iter().fold(check, |check, (key, values)| {
-            count += values.as_ref().map_or(0, Vec::len);
-            let values = values.filter(|_| count <= ROW_VALUES_MAX);
-            check.with_fact(key, values.map_or(Fact::Unknown, Fact::from))
-        })
-    }
-
     /// Returns false if a path spells an integer or a UUID of the ARN in another way.
     pub(crate) fn is_canonical(&self, path: &Variables) -> bool {
         self.0.variables.iter().all(|field| match (field.kind, path.get(&field.name)) {
@@ -204,7 +188,7 @@ impl<R> ResourceBuilder<R> {
         G: Fn(&R) -> Fact + Send + Sync + 'static,
     {
         let (name, kind, column) = (name.to_owned(), kind.into(), Some(column.to_owned()));
-        self.variables.push(Field { name, kind, column, compares_keys: false, get: Box::new(get) });
+        self.variables.push(Field { name, kind, column, get: Box::new(get) });
         self
     }
 
@@ -220,13 +204,7 @@ impl<R> ResourceBuilder<R> {
         G: Fn(&R) -> Fact + Send + Sync + 'static,
     {
         let (name, kind, column) = (key.to_owned(), kind.into(), Some(column.to_owned()));
-        self.attributes.push(Field {
-            name,
-            kind,
-            column,
-            compares_keys: false,
-            get: Box::new(get),
-        });
+        self.attributes.push(Field { name, kind, column, get: Box::new(get) });
         self
     }
 
@@ -238,7 +216,7 @@ impl<R> ResourceBuilder<R> {
         let (name, kind) = (key.to_owned(), FieldType::Array(relation.kind));
         self.relations.insert(name.clone(), relation);
         let get = Box::new(move |row: &R| get(row).parsed());
-        self.attributes.push(Field { name, kind, column: None, compares_keys: false, get });
+        self.attributes.push(Field { name, kind, column: None, get });
         self
     }
 
@@ -264,7 +242,7 @@ impl<R> ResourceBuilder<R> {
                 }
             }
         });
-        self.attributes.push(Field { name, kind, column: None, compares_keys: true, get });
+        self.attributes.push(Field { name, kind, column: None, get });
         self
     }
 
@@ -330,12 +308,13 @@ impl<R> ResourceBuilder<R> {
 impl Caller {
     /// Returns a caller without condition keys.
     pub fn new(subject: Subject) -> Self {
-        Self { subject, context: Context::new(), consistency_token: None }
+        Self { subject, context: Context::new(), unknown: Vec::new(), consistency_token: None }
     }
 
     pub(crate) fn check(&self, action: &str, arn: String) -> TypedCheck {
-        let Self { subject, context, consistency_token } = self.clone();
-        Check { context, consistency_token, ..Check::new(subject, action, arn) }.into()
+        let Self { subject, context, unknown, consistency_token } = self.clone();
+        let check = Check { context, consistency_token, ..Check::new(subject, action, arn) };
+        TypedCheck { unknown, ..check.into() }
     }
 }
 

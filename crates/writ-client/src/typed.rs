@@ -3,7 +3,7 @@
 //! These types wrap [`Check`] and [`PlanRequest`], which programs build as literals and which
 //! therefore cannot gain a field.
 
-use std::{collections::BTreeMap, ops::Not};
+use std::collections::BTreeMap;
 
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -17,8 +17,8 @@ pub struct TypedCheck {
     /// The other fields.
     #[serde(flatten)]
     pub check: Check,
-    /// An omitted resource key is unknown: it can satisfy a `Deny`, and never an `Allow`.
-    #[serde(skip_serializing_if = "Not::not")]
+    /// An omitted key is unknown: it can satisfy a `Deny`, and never an `Allow`. The default is
+    /// true. With false, every omitted key is absent.
     pub strict: bool,
     /// The absent keys. A final `*` covers each key with that prefix that has no value.
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -34,7 +34,7 @@ pub struct TypedCheck {
 pub struct TypedPlanRequest {
     /// The other fields.
     pub request: PlanRequest,
-    /// An omitted resource key is unknown, and causes no refusal.
+    /// An omitted key is unknown. The default is true. With false, every omitted key is absent.
     pub strict: bool,
     /// The unknown keys.
     pub unknown: Vec<String>,
@@ -63,7 +63,7 @@ impl TypedCheck {
 
 impl From<Check> for TypedCheck {
     fn from(check: Check) -> Self {
-        Self { check, strict: false, absent: Vec::new(), unknown: Vec::new() }
+        Self { check, strict: true, absent: Vec::new(), unknown: Vec::new() }
     }
 }
 
@@ -94,7 +94,7 @@ impl TypedPlanRequest {
 impl From<PlanRequest> for TypedPlanRequest {
     fn from(request: PlanRequest) -> Self {
         let (unknown, types, relations) = Default::default();
-        Self { request, strict: false, unknown, types, relations }
+        Self { request, strict: true, unknown, types, relations }
     }
 }
 
@@ -104,10 +104,6 @@ impl Relation {
         let fields =
             json!({"table": table, "column": column, "key": key, "references": references});
         Self { fields, kind: Type::Text }
-    }
-
-    pub(crate) fn references(&self) -> &str {
-        self.fields["references"].as_str().unwrap_or_default()
     }
 
     /// Sets the type of `column`. The default is text.

@@ -5,30 +5,29 @@ use std::{
     sync::{Mutex, PoisonError},
 };
 
+use crate::Decision;
+
 const WARNINGS_MAX: usize = 1024;
 
 #[derive(Default)]
 pub(crate) struct Warnings(Mutex<BTreeSet<(String, Vec<String>)>>);
 
 impl Warnings {
-    pub(crate) fn undeclared(&self, action: &str, keys: &[String]) {
-        if self.is_new(action, keys) {
-            tracing::warn!(
-                action,
-                ?keys,
-                "a policy uses keys that the resource does not declare, so they are unknown: \
-                 correct the policy, declare each, or list it in `absent`"
-            );
+    /// `unknown` has the keys that the check itself listed as unknown.
+    pub(crate) fn decided(&self, action: &str, unknown: &[String], decision: &Decision) {
+        self.lacked(action, &decision.undeclared_keys);
+        if !decision.allowed && decision.error.is_none() && self.is_new(action, unknown) {
+            tracing::warn!(action, ?unknown, "a check was denied while these keys were unknown");
         }
     }
 
-    pub(crate) fn unknown(&self, action: &str, keys: &[String]) {
+    pub(crate) fn lacked(&self, action: &str, keys: &[String]) {
         if self.is_new(action, keys) {
             tracing::warn!(
                 action,
                 ?keys,
-                "a write was denied for a row with unknown keys: give each a value, or declare \
-                 its relation with `parent`"
+                "a policy tests keys that the request lacks: give each a value, list it in \
+                 `absent`, or correct the policy"
             );
         }
     }

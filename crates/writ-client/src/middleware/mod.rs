@@ -15,6 +15,7 @@
 //!
 //! Put the layer on the outermost router, because a nested one sees only a part of the path.
 
+mod connection;
 mod refusal;
 mod routes;
 mod rows;
@@ -58,8 +59,10 @@ pub struct Access {
     pub principal: String,
     /// The client's credential, for further checks and plans.
     pub subject: Subject,
-    /// The condition keys of the client's connection.
+    /// The condition keys that the request shows.
     pub context: Context,
+    /// The keys that it leaves in doubt, such as the address behind an unlisted proxy.
+    pub unknown: Vec<String>,
     /// The payload of the client's JWT, which Writ has verified.
     pub claims: Claims,
 }
@@ -67,7 +70,8 @@ pub struct Access {
 impl Access {
     /// Returns the subject and the context, for the methods of a [`Resource`](crate::Resource).
     pub fn caller(&self) -> Caller {
-        Caller { context: self.context.clone(), ..Caller::new(self.subject.clone()) }
+        let (context, unknown) = (self.context.clone(), self.unknown.clone());
+        Caller { context, unknown, ..Caller::new(self.subject.clone()) }
     }
 }
 
@@ -98,8 +102,9 @@ pub struct WritService<S> {
 struct Rejection(StatusCode, &'static str);
 
 impl WritLayer {
-    /// `origin` is the URL at which clients reach the service, such as `https://shop.example`. The
-    /// first matching rule applies, and a request without one gets a 403.
+    /// `origin` is the URL at which clients reach the service, such as `https://shop.example`. Its
+    /// path is the prefix that a proxy strips. The first matching rule applies, and a request
+    /// without one gets a 403.
     ///
     /// # Errors
     /// When the origin or a rule is malformed.
@@ -109,8 +114,10 @@ impl WritLayer {
         routes: impl IntoIterator<Item = Route>,
     ) -> Result<Self, InvalidSetting> {
         let origin = origin.strip_suffix('/').unwrap_or(origin);
-        let host = origin.strip_prefix("https://").or(origin.strip_prefix("http://"));
-        if host.is_none_or(|host| host.is_empty() || host.contains(['/', '?', '#', '@', ' '])) {
+        let rest = origin.strip_prefix("https://").or(origin.strip_prefix("http://"));
+        let is_malformed =
+            |rest: &str| rest.contains(['?', '#', '@', ' ']) || rest.split('/').any(str::is_empty);
+        if rest.is_none_or(is_malformed) {
             return Err(InvalidSetting::Origin);
         }
         let routes: Arc<[Route]> = routes.into_iter().collect();
@@ -136,6 +143,9 @@ impl WritLayer {
     }
 
     /// Sets the source of `aws:SourceIp`. The default reads a `SocketAddr` from the extensions.
+    ///
+    /// Behind a proxy, the function must read the client's address from the proxy's header. If a
+    /// request has a forwarding header, the peer's address counts as unknown.
     #[must_use]
     pub fn source_ip(self, source_ip: fn(&Parts) -> Option<IpAddr>) -> Self {
         Self { source_ip, ..self }
@@ -174,11 +184,7 @@ impl WritLayer {
         let (route, values) = routes::find(&self.routes, &parts.method, raw_target(parts))?;
         let Some((action, _)) = &route.permission else { return Ok(Either::Left(body)) };
         let (subject, body) = self.credential(parts, body).await?;
-        let secure = ("aws:SecureTransport", self.origin.starts_with("https:").to_string());
-        let source = (self.source_ip)(parts).map(|ip| ip.to_canonical().to_string());
-        let keys = [secure].into_iter().chain(source.map(|ip| ("aws:SourceIp", ip)));
-        let context = keys.map(|(key, value)| (key.to_owned(), vec![value])).collect();
-        let caller = Caller { context, ..Caller::new(subject) };
+        let caller = connection::caller(subject, &self.origin, parts, self.source_ip);
         let decision = match &route.service {
             Some(service) => {
                 let decision = self.client.authenticate(&caller, service).await;
@@ -186,12 +192,13 @@ impl WritLayer {
             }
             None => self.check_route((route, action), &values, &caller, parts).await?,
         };
-        let Caller { subject, context, .. } = caller;
+        let Caller { subject, context, unknown, .. } = caller;
         let principal = match &subject {
             Subject::Principal(name) => name.clone(),
             Subject::Request(_) | Subject::BearerToken(_) => decision.principal.unwrap_or_default(),
         };
-        parts.extensions.insert(Access { principal, subject, context, claims: decision.claims });
+        let claims = decision.claims;
+        parts.extensions.insert(Access { principal, subject, context, unknown, claims });
         Ok(body)
     }
 
@@ -260,7 +267,7 @@ impl WritLayer {
         // A missing row is checked too, so that a bad credential's answer does not depend on it.
         let reason = if route.rows.is_some() { Reason::Missing } else { Reason::Denied };
         let mut allow = None;
-        for check in route.checks(caller, values) {
+        for check in route.checks(caller, values)? {
             allow = Some(self.require(check, reason).await?);
         }
         let denial = || Refusal::denial(&caller.subject, reason, Some(action));

@@ -8,10 +8,13 @@ use std::{collections::BTreeSet, panic::AssertUnwindSafe, sync::Arc};
 use http::{Method, StatusCode};
 
 use super::{Rejection, rows::Rows, target};
-use crate::{Caller, InvalidSetting, Resource, Type, TypedCheck, Variables, template};
+use crate::{Caller, InvalidSetting, Resource, Type, TypedCheck, Variables, facts, template};
 
 /// The suffixes of typed variables.
-const TYPES: [(&str, Type); 2] = [(":int", Type::Integer), (":uuid", Type::Uuid)];
+const TYPES: [(&str, Type); 3] =
+    [(":int", Type::Integer), (":uuid", Type::Uuid), (":text", Type::Text)];
+/// The most resources that one path can stand for.
+const READINGS_MAX: usize = 32;
 
 /// Maps requests to an action and a resource. `GET` includes `HEAD`.
 #[derive(Clone, Debug)]
@@ -30,7 +33,8 @@ pub struct Route {
 impl Route {
     /// In `path`, `{name}` matches one segment and a final `{*name}` matches the rest. `{name:int}`
     /// and `{name:uuid}` refuse all but one spelling of such a value. In `resource`, `{name}`
-    /// stands for the decoded value.
+    /// stands for the decoded value. An untyped variable that spells an integer or a UUID also
+    /// needs the permission on the plain spelling. `{name:text}` does not.
     pub fn new(
         methods: impl IntoIterator<Item = Method>,
         path: &str,
@@ -70,7 +74,7 @@ impl Route {
     }
 
     /// Lists the resource keys that count as absent; all others are unknown. A final `*` covers a
-    /// prefix. The default is none of them if the resource has a variable, and otherwise all.
+    /// prefix.
     #[must_use]
     pub fn absent(self, keys: impl IntoIterator<Item: Into<String>>) -> Self {
         Self { absent: Some(keys.into_iter().map(Into::into).collect()), ..self }
@@ -92,8 +96,8 @@ impl Route {
             || self.path.rsplit('/').skip(1).any(|one| one.starts_with("{*"))
         {
             return invalid(
-                "a segment must be unescaped text, `{name}`, `{name:int}`, `{name:uuid}` or a \
-                 final `{*name}`",
+                "a segment must be unescaped text, `{name}`, `{name:int}`, `{name:uuid}`, \
+                 `{name:text}` or a final `{*name}`",
             );
         }
         if BTreeSet::from_iter(&names).len() < names.len() {
@@ -114,19 +118,35 @@ impl Route {
     }
 
     /// Returns the checks that the path alone determines.
-    pub(super) fn checks(&self, caller: &Caller, values: &Variables) -> Vec<TypedCheck> {
-        let Some((action, resource)) = &self.permission else { return Vec::new() };
-        // The application may ignore a slash at the end of `{*name}`.
-        let bare = values.iter().map(|(name, it)| (name.clone(), it.trim_end_matches('/').into()));
-        let mut arns = [values, &bare.collect()].map(|it| template::fill(resource, it)).to_vec();
-        arns.dedup();
-        // The check of a missing row only verifies the credential.
-        let has_keys = resource.contains('{') && self.rows.is_none();
-        let strict = self.absent.as_ref().map_or(has_keys, |keys| *keys != ["*"]);
-        let absent = self.absent.clone().filter(|_| strict).unwrap_or_default();
-        let check =
-            |arn| TypedCheck { strict, absent: absent.clone(), ..caller.check(action, arn) };
-        arns.into_iter().map(check).collect()
+    pub(super) fn checks(
+        &self,
+        caller: &Caller,
+        values: &Variables,
+    ) -> Result<Vec<TypedCheck>, Rejection> {
+        let Some((action, resource)) = &self.permission else { return Ok(Vec::new()) };
+        let mut all = vec![values.clone()];
+        for (name, value) in values {
+            // The check of a missing row only verifies the credential.
+            let is_exact = self.rows.is_some() || self.path.contains(&format!("{{{name}:"));
+            if is_exact || !resource.contains(&format!("{{{name}}}")) {
+                continue;
+            }
+            let earlier = all.clone();
+            for other in other_readings(value)? {
+                all.extend(earlier.iter().cloned().map(|mut values| {
+                    values.insert(name.clone(), other.clone());
+                    values
+                }));
+            }
+            if all.len() > READINGS_MAX {
+                return Err(ambiguous("too many segments have a second spelling"));
+            }
+        }
+        let check = |values| TypedCheck {
+            absent: self.absent.clone().unwrap_or_default(),
+            ..caller.check(action, template::fill(resource, values))
+        };
+        Ok(all.iter().map(check).collect())
     }
 
     /// Returns true if this rule spells out every name that `other` does.
@@ -153,7 +173,6 @@ pub(super) fn find<'a>(
     method: &Method,
     target: &str,
 ) -> Result<(&'a Route, Variables), Rejection> {
-    let ambiguous = |problem| Rejection(StatusCode::BAD_REQUEST, problem);
     let path =
         target::decoded_path(target).ok_or(ambiguous("the path or the query is ambiguous"))?;
     let accepts = |known: &Method| known == method || (known == "GET" && method == "HEAD");
@@ -177,6 +196,38 @@ pub(super) fn find<'a>(
         return Err(ambiguous("the path misses its rule by letter case or a final slash"));
     }
     Err(Rejection(StatusCode::FORBIDDEN, "no rule matches the request"))
+}
+
+fn ambiguous(problem: &'static str) -> Rejection {
+    Rejection(StatusCode::BAD_REQUEST, problem)
+}
+
+/// Returns the other values as which the application may read this one.
+fn other_readings(value: &str) -> Result<BTreeSet<String>, Rejection> {
+    // The application may ignore a slash at the end of `{*name}`.
+    let bare = value.trim_end_matches('/');
+    let integer = plain_integer(bare.trim());
+    if integer.as_ref().is_some_and(|digits| !digits.is_ascii()) {
+        return Err(ambiguous("a number has digits outside ASCII"));
+    }
+    let text = bare.trim().to_ascii_lowercase().replace("urn:", "").replace("uuid:", "");
+    let uuid = facts::uuid(&text.trim_matches(['{', '}']).replace('-', ""));
+    let readings = [Some(bare.to_owned()), integer, uuid];
+    Ok(readings.into_iter().flatten().filter(|reading| reading != value).collect())
+}
+
+/// Reads `+17`, `017`, `1_7` and `17.0` as `17`.
+fn plain_integer(text: &str) -> Option<String> {
+    let (whole, fraction) = text.split_once('.').unwrap_or((text, ""));
+    let digits = whole.strip_prefix(['+', '-']).unwrap_or(whole).replace('_', "");
+    let is_number = !digits.is_empty() && digits.chars().all(char::is_numeric);
+    (is_number && fraction.chars().all(|c| c == '0')).then(|| {
+        match digits.trim_start_matches('0') {
+            "" => "0".to_owned(),
+            digits if whole.starts_with('-') => format!("-{digits}"),
+            digits => digits.to_owned(),
+        }
+    })
 }
 
 /// Returns the name and the value of each variable, if the path matches.

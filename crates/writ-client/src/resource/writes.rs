@@ -1,66 +1,88 @@
-//! The checks of a creation and of an update.
+//! The checks of a creation and of an update, on the row as the database stored it.
 //!
-//! **Invariants.** After an update, a value from another table counts only if it cannot be that of
-//! an earlier parent.
+//! **Invariants.** The caller gets its transaction back only with an allow. The row before an
+//! update is read and decided on before the write begins.
 
-use super::{Caller, Field, Resource};
-use crate::{Client, Decision, Error, TypedCheck};
+use tower::BoxError;
+
+use super::{Caller, Resource};
+use crate::{Client, Decision, Error};
+
+/// An allowed write, which is not committed yet.
+#[derive(Debug)]
+#[must_use = "commit `transaction`, or the write is lost"]
+#[non_exhaustive]
+pub struct Written<T, R> {
+    /// The transaction to commit.
+    pub transaction: T,
+    /// The row as the database stored it.
+    pub row: R,
+    /// The allow for that row.
+    pub decision: Decision,
+}
+
+/// The reason why a write must not be committed. Its transaction has been dropped.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum WriteError {
+    /// Writ denies the row, before or after the write.
+    #[error("access denied")]
+    Denied(Box<Decision>),
+    /// Writ gave no answer.
+    #[error(transparent)]
+    Writ(#[from] Error),
+    /// `read` or `write` failed.
+    #[error("cannot read or write the row: {0}")]
+    Database(BoxError),
+}
 
 impl<R> Resource<R> {
-    /// Decides on a new row. Its id, the last variable of the ARN, may be absent.
-    pub async fn check_create(
+    /// Calls `write`, passes its result, such as the new id, to `read`, and decides on that row.
+    ///
+    /// `transaction` must roll back when it is dropped, as those of sqlx and tokio-postgres do.
+    pub async fn check_create<T, K>(
+        &self,
+        client: &Client,
+        caller: &Caller,
+        action: &str,
+        mut transaction: T,
+        write: impl AsyncFnOnce(&mut T) -> Result<K, BoxError>,
+        read: impl AsyncFnOnce(&mut T, K) -> Result<R, BoxError>,
+    ) -> Result<Written<T, R>, WriteError> {
+        let key = write(&mut transaction).await.map_err(WriteError::Database)?;
+        let row = read(&mut transaction, key).await.map_err(WriteError::Database)?;
+        let decision = self.require(client, caller, action, &row).await?;
+        Ok(Written { transaction, row, decision })
+    }
+
+    /// Decides on the row that `read` returns, calls `write`, and then reads and decides again.
+    ///
+    /// `read` should lock the row. `transaction` must roll back when it is dropped.
+    pub async fn check_update<T, K>(
+        &self,
+        client: &Client,
+        caller: &Caller,
+        action: &str,
+        mut transaction: T,
+        write: impl AsyncFnOnce(&mut T) -> Result<K, BoxError>,
+        read: impl AsyncFnOnce(&mut T) -> Result<R, BoxError> + Clone,
+    ) -> Result<Written<T, R>, WriteError> {
+        let before = read.clone()(&mut transaction).await.map_err(WriteError::Database)?;
+        _ = self.require(client, caller, action, &before).await?;
+        write(&mut transaction).await.map_err(WriteError::Database)?;
+        let row = read(&mut transaction).await.map_err(WriteError::Database)?;
+        let decision = self.require(client, caller, action, &row).await?;
+        Ok(Written { transaction, row, decision })
+    }
+
+    async fn require(
         &self,
         client: &Client,
         caller: &Caller,
         action: &str,
         row: &R,
-    ) -> Result<Decision, Error> {
-        let id = self.0.arn.rsplit('{').next().and_then(|rest| rest.split('}').next());
-        let check = caller.check(action, self.arn_without(id, row)?);
-        decide(client, &[self.with_facts(check, |field| field.read(row))]).await
+    ) -> Result<Decision, WriteError> {
+        let decision = client.check_typed(&self.to_check(caller, action, row)?).await?;
+        if decision.allowed { Ok(decision) } else { Err(WriteError::Denied(Box::new(decision))) }
     }
-
-    /// Allows a change if it allows the row both before and after it.
-    pub async fn check_update(
-        &self,
-        client: &Client,
-        caller: &Caller,
-        action: &str,
-        before: &R,
-        after: &R,
-    ) -> Result<Decision, Error> {
-        let read = |it: &Field<R>| it.read(after).filter(|_| self.is_verified(it, before, after));
-        let changed = self.with_facts(caller.check(action, self.arn(after)?), read);
-        decide(client, &[self.to_check(caller, action, before)?, changed]).await
-    }
-
-    fn is_verified(&self, field: &Field<R>, before: &R, after: &R) -> bool {
-        let Some(relation) = self.0.relations.get(&field.name) else {
-            let variables = self.0.variables.iter().flat_map(|it| &it.column);
-            let tables = Vec::from_iter(variables.filter_map(|column| table(column)));
-            let own = field.column.as_deref().and_then(table);
-            return own.is_none_or(|own| tables.is_empty() || tables.contains(&own));
-        };
-        let references = relation.references();
-        let is_kept = |(key, column): (&Field<R>, &String)| {
-            (column == references || references.rsplit('.').next() == Some(column))
-                && key.read(before).is_some_and(|value| key.read(after) == Some(value))
-        };
-        field.compares_keys || self.0.columns().any(is_kept)
-    }
-}
-
-fn table(column: &str) -> Option<&str> {
-    column.rsplit_once('.').map(|(table, _)| table)
-}
-
-/// Returns the first deny, or else the last allow.
-async fn decide(client: &Client, checks: &[TypedCheck]) -> Result<Decision, Error> {
-    let mut decisions = client.batch_typed(checks).await?;
-    let at = decisions.iter().position(|one| !one.allowed).unwrap_or(checks.len() - 1);
-    let (TypedCheck { check, unknown, .. }, decision) = (&checks[at], decisions.swap_remove(at));
-    if !decision.allowed && decision.error.is_none() {
-        client.warnings.unknown(&check.action, unknown);
-    }
-    Ok(decision.with_claims(&check.subject))
 }

@@ -15,7 +15,7 @@ use tokio::net::TcpListener;
 use writ_client::{
     AccessKey, Caller, Changes, Check, Client, ColumnType, Context, Dialect, Error, Fact,
     FieldType, InvalidSetting, Operation, PlanRequest, Relation, Resource, SignedRequest, Stage,
-    Subject, Type, TypedCheck, Wait,
+    Subject, Type, TypedCheck, TypedPlanRequest, Wait, WriteError,
     middleware::{Access, Refusal, Route, WritLayer},
 };
 
@@ -100,6 +100,11 @@ async fn call(client: Client, name: &str, fields: &Value) -> Result<Value, Error
                 .with_fact("a:nan", f64::NAN)
                 .with_fact("a:list", vec![1.0, f64::NAN]);
             client.check_typed(&typed).await?
+        }
+        "typed_check" => client.check_typed(&check(fields).into()).await?,
+        "typed_plan" => {
+            let request = TypedPlanRequest::from(plan(fields));
+            return Ok(json!({"answer": client.plan_typed(&request).await?}));
         }
         "plan" => return Ok(json!({"answer": client.plan(&plan(fields)).await?})),
         "wait" => {
@@ -202,11 +207,42 @@ async fn ask_about_rows(client: Client, fields: &Value) -> Result<Value, Error> 
 async fn ask_about_write(client: Client, fields: &Value) -> Result<Value, Error> {
     let (resource, caller) = (declare(&fields["resource"]).unwrap(), Caller::new(subject(fields)));
     let (action, rows): (String, Vec<Value>) = (get(fields, "action"), get(fields, "rows"));
-    let decision = match &rows[..] {
-        [before, after] => resource.check_update(&client, &caller, &action, before, after).await?,
-        _ => resource.check_create(&client, &caller, &action, &rows[0]).await?,
+    let mut rolled_back = false;
+    let transaction = Transaction { row: rows[0].clone(), rolled_back: Some(&mut rolled_back) };
+    let write = async |it: &mut Transaction| Ok(it.row.clone_from(&rows[rows.len() - 1]));
+    let written = if rows.len() == 1 {
+        let read = async |it: &mut Transaction, ()| Ok(it.row.clone());
+        resource.check_create(&client, &caller, &action, transaction, write, read).await
+    } else {
+        let read = async |it: &mut Transaction| Ok(it.row.clone());
+        resource.check_update(&client, &caller, &action, transaction, write, read).await
     };
-    Ok(json!({"truthy": decision.allowed, "claims": decision.claims}))
+    let committed = written.map(|mut written| {
+        written.transaction.rolled_back = None;
+        written.decision
+    });
+    let mut reply = match committed {
+        Ok(decision) => json!({"truthy": decision.allowed, "claims": decision.claims}),
+        Err(WriteError::Denied(decision)) => json!({"truthy": false, "claims": decision.claims}),
+        Err(WriteError::Writ(error)) => failure(error),
+        Err(error) => panic!("{error}"),
+    };
+    reply["rolled_back"] = rolled_back.into();
+    Ok(reply)
+}
+
+/// Borrows, as the transactions of database drivers do.
+struct Transaction<'a> {
+    row: Value,
+    rolled_back: Option<&'a mut bool>,
+}
+
+impl Drop for Transaction<'_> {
+    fn drop(&mut self) {
+        if let Some(rolled_back) = self.rolled_back.take() {
+            *rolled_back = true;
+        }
+    }
 }
 
 async fn serve(client: Client, fields: &Value) -> Result<Value, InvalidSetting> {
@@ -227,6 +263,16 @@ async fn serve(client: Client, fields: &Value) -> Result<Value, InvalidSetting> 
     let routes = routes.collect::<Result<Vec<_>, InvalidSetting>>()?;
     let mut layer = WritLayer::new(client.clone(), &get::<String>(fields, "origin"), routes)?
         .body_bytes_max(get(fields, "body_bytes_max"));
+    match fields["peer"].as_str() {
+        Some("none") => layer = layer.source_ip(|_| None),
+        Some("proxy") => {
+            layer = layer.source_ip(|parts| {
+                let hops = parts.headers["x-forwarded-for"].to_str().ok()?.rsplit(',');
+                hops.map(str::trim).find(|hop| *hop != "10.0.0.2")?.parse().ok()
+            });
+        }
+        _ => {}
+    }
     if fields["visitors"] == true {
         layer = layer.visitors();
     }
@@ -249,9 +295,10 @@ async fn serve(client: Client, fields: &Value) -> Result<Value, InvalidSetting> 
     let echo = |access: Given<Access>, row: Given<Value>, body: String| async move {
         let Some(Extension(access)) = access else { return json!({"body": body}).to_string() };
         let text = format!("{access:?}");
-        let Access { principal, subject, context, claims, .. } = access;
-        let check = Check { context, ..Check::new(subject, "shop:Again", "*") };
-        let again = client.check_typed(&check.into()).await.unwrap().allowed;
+        let all = Resource::builder("*").absent(["*"]).build().unwrap();
+        let check = all.to_check(&access.caller(), "shop:Again", &()).unwrap();
+        let again = client.check_typed(&check).await.unwrap().allowed;
+        let Access { principal, claims, .. } = access;
         let row = row.map(|row| row.0);
         json!({
             "body": body, "principal": principal, "row": row, "claims": claims, "again": again,
@@ -296,6 +343,7 @@ fn plan(fields: &Value) -> PlanRequest {
         columns: get(fields, "columns"),
         types: lists(&fields["types"]).into_iter().map(integer).collect(),
         absent: get::<Option<_>>(fields, "absent").unwrap_or_default(),
+        context: lists(&fields["context"]),
         dialect: fields["dialect"].as_str().map(dialect),
         first_parameter: get(fields, "first_parameter"),
         consistency_token: get(fields, "consistency_token"),
