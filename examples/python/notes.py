@@ -46,11 +46,13 @@ class Handler(BaseHTTPRequestHandler):
         headers = {name.lower(): self.headers.get_all(name, []) for name in self.headers}
         # With its own origin in the URL, the service rejects requests signed for other hosts.
         origin = os.environ.get("ORIGIN", f"http://127.0.0.1:{self.connection.getsockname()[1]}")
+        # Behind a proxy, the peer is not the client. Without the key, the address is unknown.
+        is_forwarded = headers.keys() & {"forwarded", "x-forwarded-for", "x-real-ip"}
         return WRIT.authorize(
             request={"method": self.command, "url": origin + self.path, "headers": headers},
             action=action,
             resource=resource,
-            context={"aws:SourceIp": self.client_address[0], "aws:SecureTransport": False},
+            context={} if is_forwarded else {"aws:SourceIp": self.client_address[0]},
         )
 
     def log_request(self, code: int | str = "-", size: int | str = "-") -> None:

@@ -12,6 +12,7 @@ use tokio::net::TcpListener;
 use writ_client::{Check, Client, Decision, SignedRequest, Subject};
 
 const NOTES: [(&str, &str); 2] = [("welcome", "Welcome aboard."), ("payroll", "Payday is Friday.")];
+const FORWARDING_HEADERS: [&str; 3] = ["forwarded", "x-forwarded-for", "x-real-ip"];
 
 type Error = Box<dyn std::error::Error + Send + Sync>;
 
@@ -65,9 +66,11 @@ impl Notes {
         let url = format!("{}{target}", self.origin);
         let signed = SignedRequest::new(request.method(), url, request.headers(), b"");
         let resource = format!("arn:aws:notes::{}:note/{name}", self.account);
-        let check = Check::new(Subject::Request(signed), "notes:GetNote", resource)
-            .with_key("aws:SourceIp", client)
-            .with_key("aws:SecureTransport", false);
+        let mut check = Check::new(Subject::Request(signed), "notes:GetNote", resource);
+        // Behind a proxy, the peer is not the client. Without the key, the address is unknown.
+        if !FORWARDING_HEADERS.iter().any(|name| request.headers().contains_key(*name)) {
+            check = check.with_key("aws:SourceIp", client);
+        }
         match self.writ.authorize(&check).await {
             Ok(Decision { allowed: true, principal: Some(principal), .. }) => {
                 (StatusCode::OK, format!("{text} (read by {principal})"))

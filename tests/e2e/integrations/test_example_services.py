@@ -7,6 +7,7 @@ import sys
 
 import pytest
 import requests
+from support.check_clients import make_user
 from support.client_requests import REPLICA, create_api_key, create_user, sign
 from support.cluster import ROOT, binary, free_base_port
 
@@ -26,8 +27,9 @@ def language(request):
 def start(language):
     processes = []
 
-    def start(writ_url, api_key):
+    def start(writ_url, api_key, **settings):
         env = {**os.environ, "WRIT_URL": writ_url, "WRIT_API_KEY": api_key, "PORT": "0"}
+        env |= settings
         env["PYTHONPATH"] = str(ROOT / "clients/python/src")
         processes.append(
             subprocess.Popen(COMMANDS[language], env=env, stdout=subprocess.PIPE, text=True)
@@ -79,3 +81,25 @@ def test_the_service_follows_writ(cluster, language, start):
     cluster.writ("api-key", "revoke", api_key)
     cluster.wait()
     assert get(cluster.administrator, welcome).status_code == 503
+
+
+def test_the_service_passes_on_only_the_keys_that_it_knows(cluster, language, start):
+    denials = (
+        {"IpAddress": {"aws:SourceIp": "203.0.113.0/24"}},
+        {"Bool": {"aws:SecureTransport": False}},
+    )
+    statements = ({"Effect": "Deny", "Action": "*", "Condition": one} for one in denials)
+    iam, name = cluster.iam(1, prefix="~all"), f"guarded-{language}"
+    key = make_user(iam, name, {"Action": "notes:*"}, *statements)[1]
+    api_key = create_api_key(cluster, f"service-of-{name}")
+    for origin, more, status in [
+        ("https://notes.example", {}, 200),
+        ("https://notes.example", {"X-Forwarded-For": "203.0.113.9"}, 403),
+        ("http://notes.example", {}, 403),
+    ]:
+        url = start(cluster.endpoint(REPLICA), api_key, ORIGIN=origin)
+        headers = {**sign(key, f"{origin}/notes/welcome", "notes")["headers"], **more}
+        headers["Host"] = "notes.example"
+        assert (
+            requests.get(f"{url}/notes/welcome", headers=headers, timeout=30).status_code == status
+        )
