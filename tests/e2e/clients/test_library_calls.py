@@ -140,11 +140,11 @@ def test_a_plan_selects_the_rows_that_checks_allow(writ, ada):
     assert unknown["kind"] == "none" and unknown["error"]["code"] and not unknown.get("sql")
 
 
-def test_a_plan_is_refused_until_each_key_is_mapped_or_absent(writ, ada):
+def test_a_plan_names_each_key_that_is_neither_mapped_nor_absent(writ, ada):
     request = {"principal": ada[0], **LIST, "columns": {"id": "orders.id"}}
-    refused = writ.call("plan", **request)
-    assert refused["status"] == 400 and "aws:resourcetag/team" in refused["text"].lower()
-    assert writ.call("plan", **request, absent=["aws:ResourceTag/*"])["answer"]["kind"] == "none"
+    for absent, keys in ([], ["aws:resourcetag/team"]), (["aws:ResourceTag/*"], []):
+        plan = writ.call("plan", **request, absent=absent)["answer"]
+        assert (plan["kind"], plan.get("undeclared_keys", [])) == ("none", keys)
 
 
 def test_a_plan_takes_a_bearer_token(writ, bearer):

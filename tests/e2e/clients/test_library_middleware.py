@@ -2,6 +2,8 @@
 
 import asyncio
 import importlib
+import itertools
+import uuid
 
 import pytest
 from support.check_clients import make_user
@@ -197,23 +199,67 @@ def test_a_later_rule_may_spell_out_a_path_that_misses_an_earlier_one(driver, sc
     assert {path: app.send(path, SIGNED).status for path in wanted} == wanted
 
 
-def test_a_rule_with_a_variable_is_strict_unless_all_keys_are_absent(driver, scripted):
+def test_a_rule_declares_no_key_absent_by_itself(driver, scripted):
     node = scripted(lambda _: allow())
-    for resource, option, wanted in [
-        ("*", {}, {}),
-        ("*", {"absent": []}, {"strict": True}),
-        (ARN + "{id}", {}, {"strict": True}),
-        (ARN + "{id}", {"absent": ["s3:*"]}, {"strict": True, "absent": ["s3:*"]}),
-        (ARN + "{id}", {"absent": ["*"]}, {}),
+    for resource in "*", ARN + "{id}":
+        for option in {}, {"absent": ["s3:*"]}, {"absent": ["*"]}:
+            app = App(driver.client([node.url], "key"), [rule("/{id}", resource=resource) | option])
+            assert app.send("/1", SIGNED).status == 200
+            sent = node.requests[-2]
+            assert (sent["strict"], sent.get("absent", [])) == (True, option.get("absent", []))
+
+
+def test_an_untyped_variable_also_needs_the_plain_spelling(app, permissive, ada):
+    for id in "013", "+13", "%2013%20", "1_3", "13.", "1__3", "13.00", "+0_13.0":
+        assert app.signed(ada[1], f"/orders/{id}").status == 403, id
+    for id in "014", "-13", "13.5", "_", "+", "13a":
+        assert app.signed(ada[1], f"/orders/{id}").status == 200, id
+
+    app, requests = permissive
+    id = uuid.UUID("abcdef01-2345-4678-9abc-def012345678")
+    spellings = str(id).upper(), id.hex, id.urn, f"{{{id}}}"
+    for target, resources in {
+        **{f"/orders/{one}": {f"order/{one}", f"order/{id}"} for one in spellings},
+        f"/orders/{id}": {f"order/{id}"},
+        "/orders/-00": {"order/-00", "order/0"},
+        "/orders/-07": {"order/-07", "order/-7"},
+        "/pairs/01/02": {"pair/02/01", "pair/2/01", "pair/02/1", "pair/2/1"},
+        "/files/07/": {"file/07/", "file/07", "file/7"},
+    }.items():
+        requests.clear()
+        assert app.send(target, SIGNED).status == 200, target
+        assert sorted(one["resource"] for one in requests[:-1]) == sorted(
+            ARN + it for it in resources
+        )
+
+
+def test_text_has_one_reading_and_other_values_have_a_limit(driver, scripted):
+    node, many = scripted(lambda _: allow()), "/{a}/{b}/{c}/{d}/{e}/{f}"
+    routes = [rule(path, resource=ARN + "{id}") for path in ("/text/{id:text}", "/any/{id}")]
+    app = App(driver.client([node.url], "key"), [*routes, rule(many, resource=ARN + many)])
+    for target, status, checks in [
+        ("/text/017", 200, 1),
+        ("/text/%D9%A1", 200, 1),
+        ("/any/%D9%A1", 400, 0),
+        ("/01" * 5 + "/1", 200, 32),
+        ("/01" * 6, 400, 0),
     ]:
-        app = App(driver.client([node.url], "key"), [rule("/{id}", resource=resource) | option])
-        assert app.send("/1", SIGNED).status == 200
-        sent = {
-            key: it
-            for key, it in node.requests[-2].items()
-            if key in ("strict", "absent", "unknown")
-        }
-        assert sent == wanted or (wanted and sent == wanted | {"absent": []} | option)
+        node.requests.clear()
+        assert app.send(target, SIGNED).status == status, target
+        assert sum(one["action"] == "shop:Read" for one in node.requests) == checks, target
+
+
+def test_a_signature_covers_the_prefix_that_a_proxy_strips(driver, cluster, api_key, ada):
+    client, public = driver.client([cluster.endpoint(REPLICA)], api_key), ORIGIN + "/api"
+    apps = [(App(client, ROUTES, origin=public), "")]
+    if driver.name == "python-async":
+        # FastAPI's `root_path` leaves the path stripped, and that of uvicorn does not.
+        for origin, restored in itertools.product([ORIGIN, public], ["", "/api"]):
+            apps.append((App(client, ROUTES, origin=origin, root_path="/api"), restored))
+    for app, restored in apps:
+        for url, status in (public, 200), (ORIGIN, 401), (public + "/api", 401):
+            headers = sign(ada[1], url + "/orders/1", "shop")["headers"]
+            assert app.send(restored + "/orders/1", list(headers.items())).status == status, url
 
 
 def test_a_bad_rule_or_origin_fails_at_the_start(driver):
@@ -227,7 +273,7 @@ def test_a_bad_rule_or_origin_fails_at_the_start(driver):
         *(rule("/", methods=methods) for methods in ([], ["get"])),
         *(rule("/", action) for action in ("", "Read", "shop:*")),
     ]
-    origins = ["shop.example", "https://", ORIGIN + "/shop"]
+    origins = ["shop.example", "https://", ORIGIN + "/shop?a", ORIGIN + "//shop"]
     for origin, routes in [*((ORIGIN, [one]) for one in rules), *((one, []) for one in origins)]:
         reply = client.serve(origin=origin, routes=routes, body_bytes_max=1)
         assert reply.get("error") == "invalid", (origin, routes)

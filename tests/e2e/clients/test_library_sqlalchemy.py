@@ -93,12 +93,11 @@ def permitted(library, writ, users, session):
 def test_a_row_passes_exactly_when_a_check_allows_it(writ, users, session, permitted):
     def check(arn, id, team, locked):
         keys = {"aws:ResourceTag/team": team, "shop:Locked": locked}
-        context = {key: value for key, value in keys.items() if value is not None}
         return {
             **ASK,
             "principal": arn,
             "resource": ASK["resource"].format(id=id),
-            "context": context,
+            "context": keys,
         }
 
     counts = []

@@ -3,7 +3,6 @@
 import json
 
 import pytest
-import requests
 from support.gateways import allow, deny
 from support.guarded_app import App, rule
 from support.libraries import MIDDLEWARES
@@ -56,7 +55,9 @@ def client(driver, node):
 def write(client, node):
     def write(*rows, resource=TICKETS):
         fields = {"resource": resource, "action": "docs:Write", "rows": rows}
-        return client.outcome("write", **fields, bearer_token=node.token)
+        reply = client.call("write", **fields, bearer_token=node.token)
+        assert reply["rolled_back"] is not reply.get("truthy", False)
+        return reply.get("error") or reply["truthy"]
 
     return write
 
@@ -69,19 +70,17 @@ def without(row, *names):
     return {name: value for name, value in row.items() if name not in names}
 
 
-def test_a_creation_needs_no_id_and_sees_the_parent(write):
-    for row in OWN, without(OWN, "id"), OWN | {"id": None}:
-        assert write(row) is True
-    assert write(without(OWN, "id") | {"project_id": None, "project": None}) is True
-    assert write(without(FOREIGN, "id")) is write(OWN | {"reporter": "bob"}) is False
-    assert write(OWN | {"id": "one"}) == "invalid"
+def test_a_creation_is_decided_on_the_stored_row_and_its_parent(write):
+    assert write(OWN) is write(OWN | {"project_id": None, "project": None}) is True
+    assert write(FOREIGN) is write(OWN | {"reporter": "bob"}) is False
+    assert write(OWN | {"id": "one"}) == write(without(OWN, "id")) == "invalid"
 
 
-def test_only_the_last_variable_of_an_arn_can_be_missing(write):
-    variables = TICKETS["variables"] | {"org": {"type": "text", "column": "tickets.org"}}
-    nested = TICKETS | {"arn": "arn:aws:docs:::{org}/{id}", "variables": variables}
-    assert write(without(OWN, "id") | {"org": "acme"}, resource=nested) is True
-    assert write(OWN, resource=nested) == "invalid"
+def test_an_outage_rolls_a_write_back(driver):
+    client = driver.client(["http://127.0.0.1:1"], "key")
+    for rows in [OWN], [OWN, OWN]:
+        reply = client.call("write", resource=TICKETS, action="a:B", rows=rows, bearer_token="a")
+        assert (reply["error"], reply["rolled_back"]) == ("unavailable", True)
 
 
 @pytest.mark.parametrize(
@@ -108,15 +107,12 @@ def test_an_update_needs_an_allow_before_and_after(write):
         assert write(OWN, other) is write(other, OWN) is False
 
 
-def test_a_relation_without_keys_counts_only_while_its_foreign_key_stays(write):
-    relation = {"relation": PROJECTS | {"where": {"level": ""}}, "field": "orgs"}
-    attributes = TICKETS["attributes"] | {"docs:Org": relation}
-    row, unmapped = OWN | {"orgs": ["acme"]}, TICKETS | {"attributes": attributes}
-    key = {"docs:Project": {"type": "integer", "column": "tickets.project_id"}}
-    mapped = TICKETS | {"attributes": attributes | key}
-    assert write(row, row | {"title": "new"}, resource=mapped) is True
-    for resource in mapped, unmapped:
-        assert write(row, row | {"project_id": 6}, resource=resource) is False
+def test_a_change_in_place_leaves_the_row_before_it_alone(write):
+    reporters = {"docs:Reporter": {"type": "text[]", "column": "tickets.reporters"}}
+    shared = TICKETS | {"attributes": TICKETS["attributes"] | reporters}
+    of_ada, of_nobody = OWN | {"reporters": ["ada"]}, OWN | {"reporters": []}
+    assert write(of_ada, of_ada, resource=shared) is True
+    assert write(of_nobody, of_ada, resource=shared) is False
 
 
 def test_a_decision_has_the_claims_of_a_verified_token(client, node):
@@ -138,17 +134,17 @@ def test_the_log_names_an_undeclared_key_once(client, node, driver):
         reply = client.call("rows", **fields, bearer_token=node.token)
         assert (reply["actions"], reply["plan"]["kind"]) == ([[]], "none")
         assert reply["plan"]["undeclared_keys"] == ["docs:privat"]
-    lines = [line for line in driver.log().splitlines() if "does not declare" in line]
+    lines = [
+        line for line in driver.log().splitlines() if "request lacks" in line and "Misspelt" in line
+    ]
     assert len(lines) == 1 and "docs:privat" in lines[0]
 
 
-def test_each_action_of_a_batch_names_its_undeclared_keys(node):
-    row = {"resource": "*", "strict": True, "context": {"docs:Org": "acme"}}
+def test_each_denial_of_a_batch_names_its_undeclared_keys(node):
+    row = {"resource": "*", "context": {"docs:Org": "acme"}}
     checks = [row | {"action": f"docs:{name}"} for name in ("Other", "Misspelt", "Misspelt")]
-    body = {"checks": [check | {"bearer_token": node.token} for check in checks]}
-    url, headers = f"{node.url}/v1/check/batch", dict(bearer(node.key))
-    results = requests.post(url, json=body, headers=headers, timeout=120).json()["results"]
-    assert [it.get("undeclared_keys") for it in results] == [None, ["docs:privat"], None]
+    decisions = node.writ.batch(checks, bearer_token=node.token)
+    assert [it.undeclared_keys for it in decisions] == [(), ("docs:privat",), ("docs:privat",)]
 
 
 def test_only_a_deny_that_leaves_no_request_refuses_a_valid_caller(node):

@@ -27,7 +27,7 @@ def rule(
 class App:
     def __init__(self, client: Client, routes: Sequence[Json], **options: object) -> None:
         settings = {"origin": ORIGIN, "routes": routes, "body_bytes_max": BODY_BYTES_MAX}
-        self.port = client.serve(**settings, **options)["port"]
+        self.port = client.serve(**settings | options)["port"]
 
     def send(
         self,

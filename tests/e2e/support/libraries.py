@@ -9,14 +9,18 @@
 A failure has `error`, `status` and `text`. The call `details` is a check that keeps a deny's
 details. The call `watch` returns its batches once they hold `events` events. The application echoes
 the body and the principal. It also checks `shop:Again` with the credential and the context that the
-middleware hands over.
+middleware hands over, and declares all other keys absent.
 
 A `resource` can be a declaration in TypeScript's form, with `rows` by id in place of `load`. The
 call `rows` returns the allowed `actions` of each row, and the first action's `plan`. The call
-`write` checks a creation if it gets one of `rows`, and an update if it gets two. The call `natives`
-is a check whose context has the language's own types. With `cookies`, an application takes the
-subject from a cookie named `principal` or `bearer_token`. With `refusals`, it answers each refusal
-with the status 418 and the refusal's fields.
+`write` checks a creation if it gets one of `rows`, and an update, which overwrites the first in
+place, if it gets two. Its reply has `rolled_back`. The call `natives` is a check whose context has
+the language's own types. Rust also has `typed_check` and `typed_plan`.
+
+With `peer` as `proxy`, an application trusts the proxies 127.0.0.1 and 10.0.0.2, and with `none`
+its server reports no address. With `cookies`, it takes the subject from a cookie named `principal`
+or `bearer_token`. With `refusals`, it answers each refusal with the status 418 and the refusal's
+fields.
 """
 
 import contextlib
