@@ -36,7 +36,7 @@ pub fn route_shows_absence(key: &str) -> bool {
 pub fn store_shows_absence(key: &str) -> bool {
     route_shows_absence(key)
         || is_of_other_service(key, super::S3)
-        || key.starts_with("s3:")
+        || super::s3::shows_absence(key)
         || key.starts_with("aws:requesttag/")
         || key == "aws:tagkeys"
 }

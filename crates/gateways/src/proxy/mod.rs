@@ -28,7 +28,6 @@ pub use self::{
     s3::{
         BucketList, BucketOwners, Guard, Guarded, IfPresent, InvalidHost, Next, NoBucketList,
         S3Call, S3Host, S3Refusal, S3Rules, StoreKind, StoreRequest, UNKNOWN_KEYS, UPLOAD_KEYS,
-        shows_absence as s3_shows_absence,
     },
     services::{ServiceSettings, UserBy, UserHeader},
 };
