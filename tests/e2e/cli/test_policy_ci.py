@@ -172,9 +172,14 @@ def test_a_malformed_test_file_gets_its_line_and_cause(run_tests, old, new, caus
     assert f"tests.toml: {cause}" in done.stderr
 
 
-def test_a_strict_test_applies_a_deny_on_a_key_that_it_omits(writ):
+def test_a_test_applies_a_deny_on_a_key_that_it_omits(writ):
     own = policy(allow("shop:*"), deny("shop:*", Condition={"Bool": {"shop:Held": "true"}}))
-    for more, code in ("", 0), ("strict = true", 1), ('strict = true\nabsent = ["shop:*"]', 0):
+    for more, code in (
+        ("", 1),
+        ("strict = true", 1),
+        ('absent = ["shop:*"]', 0),
+        ("strict = false", 0),
+    ):
         done = writ("test", ".", own=own, tests=f'policies = ["own.json"]{REFUND}{more}')
         assert done.returncode == code, done.stdout
 

@@ -167,7 +167,8 @@ def test_a_plan_filters_rows_by_a_tokens_claims(site):
     site.user(
         "dotted", allow("shop:*"), deny("shop:*", Condition={"StringEquals": {"my.app:state": "x"}})
     )
-    assert "my.app:state" in plan(site.token("dotted"))["error"]["message"]
+    dotted = plan(site.token("dotted"))
+    assert (dotted["kind"], dotted["undeclared_keys"]) == ("none", ["my.app:state"])
     refused = plan(site.token("lister", team="sales", aud="other"))
     assert (refused["kind"], refused["error"]["code"]) == ("none", "InvalidIdentityToken")
 

@@ -84,8 +84,9 @@ class Account:
         request = [f"--{name}={one[name]}" for name in ("principal", "action", "resource")]
         # An example lists all its keys. A comparison covers the principal's side of `AssumeRole`.
         if one["action"] == "sts:AssumeRole":
-            trust = policy(trusts({"AWS": self.cluster.account_id}))
-            request.append(f"--resource-policy={self.file(trust)}")
+            trust = self.directory / "trust.json"
+            trust.write_text(policy(trusts({"AWS": self.cluster.account_id})))
+            request.append(f"--resource-policy={trust}")
         return self.cluster.writ("check", *request, *context, "--absent=*").returncode == 0
 
     def key(self, name: str) -> Credentials:

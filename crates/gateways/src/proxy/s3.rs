@@ -32,10 +32,11 @@ mod xml;
 
 use model::AccountId;
 
+pub(super) use self::conditions::shows_absence;
 pub(super) use self::headers::REMOVED;
 pub use self::{
     answers::{BucketList, IfPresent, NoBucketList},
-    conditions::{UNKNOWN_KEYS, UPLOAD_KEYS, shows_absence},
+    conditions::{UNKNOWN_KEYS, UPLOAD_KEYS},
     guard::{Guard, Guarded},
     habits::StoreKind,
     owners::BucketOwners,

@@ -66,7 +66,7 @@ const READINGS_MAX: usize = 16;
 
 /// Returns true if an S3 request lacks this condition key whenever the rules omit it and do not
 /// call it unknown. The key is in lower case.
-pub fn shows_absence(key: &str) -> bool {
+pub(in crate::proxy) fn shows_absence(key: &str) -> bool {
     let Some(name) = key.strip_prefix("s3:") else { return false };
     let covers = |own: &&str| name == *own || (own.ends_with('/') && name.starts_with(own));
     DERIVED.iter().chain(IMPOSSIBLE).any(covers)
