@@ -1,7 +1,9 @@
 """One person and one row get one verdict, for each token shape, column type and database."""
 
+import itertools
 import json
 import os
+import re
 from collections import Counter
 from datetime import datetime
 from decimal import Decimal
@@ -10,6 +12,7 @@ from uuid import UUID
 
 import boto3
 import pytest
+import sqlalchemy as sql
 from botocore.credentials import Credentials
 from sqlalchemy import and_, event, false, select
 from sqlalchemy.orm import Session, aliased, joinedload, with_loader_criteria
@@ -401,3 +404,29 @@ def test_columns_agrees_with_checks_of_json_members_and_numbers(node, db, column
     allowed = {row["id"] for row, actions in zip(rows, buttons, strict=True) if actions}
     assert set(db.scalars(select(Note.id).where(where))) == allowed
     assert 0 < len(allowed) < len(IDS)
+
+
+def test_the_nodes_own_filter_takes_json_that_is_encoded_twice_as_unknown(node, db):
+    secret = {"ForAnyValue:StringEquals": {"docs:Key": "secret"}}
+    node.set_policy("user", "ada", allow("*"), deny("*", Condition=secret))
+    values = [["open"], "open", "[draft] plan", '"', ["[]"], 7]
+    values += [["secret"], '["secret"]', '"secret"', " {\n}\n"]
+    column = sql.Column("it", sql.JSON)
+    table = sql.Table("twice", sql.MetaData(), sql.Column("id", sql.Integer), column)
+    table.create(db.connection())
+    db.execute(table.insert(), [{"id": id, "it": one} for id, one in enumerate(values)])
+    fields = {
+        "id": node.library.Field("id", "integer", "id"),
+        "docs:Key": node.library.Field("it", "json_scalars", "it"),
+    }
+    plain, rows = node.library.Resource(NOTE, fields), db.execute(select(table)).mappings().all()
+    buttons = node.writ.allowed_actions(plain, [READ], rows, principal=node.ada)
+    dialect = {"postgresql": "postgres", "mariadb": "mysql"}.get(name := db.bind.dialect.name, name)
+    plan = node.writ.plan(**plain.plan(READ, principal=node.ada), dialect=dialect)
+    places = itertools.count()
+    where = sql.text(re.sub(r"\?|\$\d+", lambda _: f":p{next(places)}", plan.sql))
+    bound = {f"p{at}": value for at, value in enumerate(plan.parameters)}
+    listed = db.scalars(select(table.c.id).where(where), bound).all()
+    table.drop(db.connection())
+    assert sorted(listed) == [row.id for row, it in zip(rows, buttons, strict=True) if it]
+    assert sorted(listed) == list(range(6))

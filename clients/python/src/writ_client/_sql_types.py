@@ -18,7 +18,7 @@ from sqlalchemy.types import NullType, TypeEngine, UserDefinedType
 
 from ._probe import COMPARISONS, Probe, probe
 from ._requests import ColumnType
-from ._values import JSON_TEXT, LISTS, text, typed
+from ._values import LISTS, text, typed
 
 Expression = sql.ColumnElement[Any]
 PLAIN_TYPES: list[tuple[tuple[type, ...], ColumnType]] = [
@@ -26,6 +26,7 @@ PLAIN_TYPES: list[tuple[tuple[type, ...], ColumnType]] = [
     ((sql.Integer, mysql.YEAR, postgresql.OID), "integer"),
     ((sql.Uuid,), "uuid"),
     ((sql.DateTime, sql.Date), "time"),
+    ((sql.JSON,), "json_scalars"),
     ((sql.String, postgresql.MACADDR), "text"),
 ]
 SAMPLE_UUID = UUID("0a1b2c3d-0000-4000-8000-00000000000f")
@@ -111,8 +112,6 @@ class ModelTypes:
             return replace(self._decimal(column, kind), is_decimal=kind.asdecimal)
         if isinstance(kind, sql.CHAR | sql.NCHAR) and self.dialect.name == "postgresql":
             return self._padded(column, kind.length or 1)
-        if isinstance(kind, sql.JSON):
-            return Reading("json_scalars", self._json(column))
         for classes, name in PLAIN_TYPES:
             if isinstance(kind, classes):
                 return Reading(name, column, is_date=isinstance(kind, sql.Date))
@@ -179,19 +178,6 @@ class ModelTypes:
         label = sql.cast(column, sql.Text)
         renamed = {name: value for name, value in values.items() if name not in values.values()}
         return Reading("enum", sql.case(values, value=label, else_=label), renamed=renamed)
-
-    def _json(self, column: Expression) -> Expression:
-        """Replaces a string that holds JSON with an object, which is unknown to plans."""
-        if self.dialect.name == "postgresql":
-            column = joined("CAST(", column, " AS JSONB)")
-            kind, string = sql.func.jsonb_typeof(column), joined("(", column, " #>> '{}')")
-        elif self.dialect.name == "sqlite":
-            kind, string = sql.func.json_type(column), joined("CAST(", column, " ->> '$' AS TEXT)")
-        else:
-            kind, string = sql.func.json_type(column), sql.func.json_unquote(column)
-        is_string = sql.func.lower(kind).in_([joined("'string'"), joined("'text'")])
-        is_encoded = is_string & string.regexp_match(JSON_TEXT.pattern)
-        return joined("CASE WHEN ", is_encoded, " THEN '{}' ELSE ", column, " END")
 
     def _float(self, column: Expression, kind: sql.Float[Any]) -> Reading:
         """A driver reads a single-precision 0.1 from its text, but SQL widens it to 0.100000001."""

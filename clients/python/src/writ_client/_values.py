@@ -14,7 +14,7 @@ from ._replies import Json
 Scalar = str | int | float | bool
 LISTS = (list, tuple, set, frozenset)
 UUID_TEXT = re.compile(r"[0-9a-fA-F]{8}(-?)(?:[0-9a-fA-F]{4}\1){3}[0-9a-fA-F]{12}")
-# A text that may be a list, an object or a string in JSON. SQL matches the same pattern.
+# A text that may be a list, an object or a string in JSON. A plan's SQL has the same rule.
 JSON_TEXT = re.compile(r'(?s)^[ \t\r\n]*(\[.*\]|\{.*\}|".*")[ \t\r\n]*$')
 CLASSES: dict[str, tuple[type, ...]] = {
     "text": (str,),

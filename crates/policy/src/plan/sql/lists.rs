@@ -58,7 +58,8 @@ impl Writer {
 
     pub(super) fn malformed(&mut self, column: &Column) {
         if column.list == Some(List::JsonScalars) {
-            return self.has_no_scalar(column);
+            self.is_encoded_twice(column);
+            return self.push(" OR ").has_no_scalar(column);
         }
         let (before, after, item) = match self.dialect {
             Dialect::Postgres { .. } => (
@@ -78,6 +79,28 @@ impl Writer {
         self.push("COALESCE(").push(before).quoted(column.name()).push(after).push(", ");
         self.quoted(column.name()).push(" IS NOT NULL) OR ").exists_in_json().json_items(column);
         self.push(item).push(")");
+    }
+
+    /// Tests for a string that may hold a list, an object or a string in JSON.
+    fn is_encoded_twice(&mut self, column: &Column) {
+        let (before, after) = match self.dialect {
+            Dialect::Postgres { .. } => {
+                ("JSONB_TYPEOF(CAST(", " AS JSONB)) IS NOT DISTINCT FROM 'string' AND ")
+            }
+            Dialect::Sqlite => ("JSON_TYPE(", ") IS 'text' AND "),
+            Dialect::Mysql => ("JSON_TYPE(", ") <=> 'STRING' AND "),
+        };
+        self.push(before).quoted(column.name()).push(after).exists_in_json().json_items(column);
+        let pattern = r#"(?s)^[ \t\r\n]*(\[.*\]|\{.*\}|".*")[ \t\r\n]*$"#;
+        match self.dialect {
+            Dialect::Postgres { .. } => self.text(column).push(" ~ ").string(pattern),
+            Dialect::Mysql => self.text(column).push(" REGEXP ").string(pattern),
+            Dialect::Sqlite => {
+                let matches = |glob| format!("TRIM(writ_item, CHAR(32, 9, 13, 10)) GLOB '{glob}'");
+                self.push(&["[[]*]", "{*}", r#""*""#].map(matches).join(" OR "))
+            }
+        };
+        self.push(")");
     }
 
     /// Tests for an object or a nested array. Only PostgreSQL writes out a number's exponent, as a
