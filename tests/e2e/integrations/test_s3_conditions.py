@@ -140,7 +140,11 @@ def test_a_user_who_must_name_the_etag_creates_and_deletes_no_other_object(gatew
         # Without a KMS or TLS, MinIO refuses both kinds of encryption.
         (SSE, {"ServerSideEncryption": "AES256"}, {"seaweedfs": WRITES[:3]}),
         (SSE, {"ServerSideEncryption": "aws:kms:dsse"}, {}),
-        (f"{SSE}-customer-algorithm", CUSTOMER_KEY, {"seaweedfs": WRITES[:3], "garage": WRITES}),
+        (
+            f"{SSE}-customer-algorithm",
+            CUSTOMER_KEY,
+            {"seaweedfs": ["put", "parts"], "garage": WRITES},
+        ),
         (
             "s3:x-amz-storage-class",
             {"StorageClass": "REDUCED_REDUNDANCY"},
@@ -164,6 +168,7 @@ def test_a_stored_object_has_the_property_that_the_policy_demands(
         target = {"Bucket": "data", "Key": key_for(name, how)}
         if "SSECustomerKey" in arguments:
             has_it = content(gateway, target["Key"]) != b"new"
+            assert direct.get_object(**target, **arguments)["Body"].read() == b"new", how
         elif "Tagging" in arguments:
             has_it = gateway.store != "garage" and direct.get_object_tagging(**target)["TagSet"]
         else:
@@ -177,6 +182,22 @@ def test_each_part_needs_the_customers_key_that_the_policy_demands(gateway):
     target = {"Bucket": "data", "Key": "parts"}
     upload = gateway.direct.create_multipart_upload(**target)["UploadId"]
     assert error_code(s3.upload_part, **target, UploadId=upload, PartNumber=1) == "AccessDenied"
+
+
+@pytest.mark.parametrize(
+    ("key", "arguments"),
+    [(SSE, {"ServerSideEncryption": "AES256"}), (f"{SSE}-customer-algorithm", CUSTOMER_KEY)],
+    ids=["aes256", "customer"],
+)
+@pytest.mark.parametrize("gateway", ["seaweedfs"], indirect=True)
+def test_a_copied_part_cannot_stay_in_the_clear(gateway, request, key, arguments):
+    s3 = demanding(gateway, f"copy-{request.node.callspec.id}", key)
+    target = {"Bucket": "data", "Key": "copied"}
+    upload = s3.create_multipart_upload(**target, **arguments)["UploadId"]
+    own_key = arguments if arguments is CUSTOMER_KEY else {}
+    part = {"UploadId": upload, "PartNumber": 1, "CopySource": "data/source"}
+    code = error_code(s3.upload_part_copy, **target, **part, **own_key)
+    assert code == ("NotImplemented" if own_key else "AccessDenied")
 
 
 def test_no_store_keeps_an_encrypted_upload_in_the_clear(gateway):

@@ -7,7 +7,9 @@ use super::{
     Call, StoreKind,
     call::{Credential, Object},
     enforcement,
-    inputs::{CONTENT_SHA256, COPY_SOURCE, Names, TAGGING, TAGGING_DIRECTIVE, VERSION_ID},
+    inputs::{
+        CONTENT_SHA256, COPY_SOURCE, KMS_KEY, Names, SSE, TAGGING, TAGGING_DIRECTIVE, VERSION_ID,
+    },
     operations::{Row, all_inputs},
     tags,
     values::{Place, UNSIGNED, Value, is_other_spelling_of_uuid},
@@ -111,6 +113,9 @@ impl Conditions {
         add(TAGGING, tags.unwrap_or_default(), Context::new());
         if let Some(source) = &call.source {
             this.add(&source_keys(source));
+        }
+        if enforcement::may_not_encrypt_part(kind, call) {
+            this.unknown_keys.extend([SSE, KMS_KEY].map(|name| format!("s3:{name}")));
         }
         if may_tag_bucket(call) {
             this.unknown_keys.extend(["aws:RequestTag", "aws:TagKeys"].map(str::to_owned));

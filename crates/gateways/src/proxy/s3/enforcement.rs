@@ -7,8 +7,8 @@ use super::{
     Call, S3Refusal, StoreKind,
     StoreKind::{Exact, Garage, Minio, Other, Seaweedfs},
     inputs::{
-        CONTENT_SHA256, CUSTOMER_ALGORITHM, IF_MATCH, IF_NONE_MATCH, KMS_KEY, SSE, STORAGE_CLASS,
-        TAGGING,
+        CONTENT_SHA256, CUSTOMER_ALGORITHM, IF_MATCH, IF_NONE_MATCH, KMS_KEY, SOURCE_ALGORITHM,
+        SSE, STORAGE_CLASS, TAGGING,
     },
     values::is_hash,
 };
@@ -60,10 +60,24 @@ pub(super) fn may_ignore(kind: StoreKind, call: &Call<'_>, name: &str) -> bool {
     }
 }
 
+/// Returns true if the store may keep a part in the clear, although its upload asked for encryption.
+pub(super) fn may_not_encrypt_part(kind: StoreKind, call: &Call<'_>) -> bool {
+    matches!(kind, Seaweedfs | Other) && call.row.copies && call.row.continues_upload()
+}
+
 /// Refuses a call whose client would believe in a protection that the store does not give.
 pub(super) fn check(kind: StoreKind, call: &Call<'_>) -> Result<(), S3Refusal> {
     if kind == Garage && call.headers.has(SSE) {
         return Err(S3Refusal::NoEncryption);
+    }
+    // SeaweedFS keeps a copied part in the clear, and garbles any other copy of a plain object.
+    let keeps_key = call.headers.has(SOURCE_ALGORITHM) && !call.row.continues_upload();
+    if kind == Seaweedfs && call.row.copies && call.headers.has(CUSTOMER_ALGORITHM) && !keeps_key {
+        let reason = "the store cannot encrypt a copy with your key: upload the object again";
+        return Err(S3Refusal::Operation {
+            call: "PUT with `x-amz-copy-source`".to_owned(),
+            reason,
+        });
     }
     if kind == Seaweedfs && body_check(kind, call) == BodyCheck::Unknown {
         return Err(S3Refusal::UnverifiedBody);

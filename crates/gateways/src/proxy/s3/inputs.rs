@@ -118,6 +118,8 @@ pub(super) const ACL: &str = "x-amz-acl";
 pub(super) const CONTENT_SHA256: &str = "x-amz-content-sha256";
 pub(super) const COPY_SOURCE: &str = "x-amz-copy-source";
 pub(super) const CRC32: &str = "x-amz-checksum-crc32";
+pub(super) const SOURCE_ALGORITHM: &str =
+    "x-amz-copy-source-server-side-encryption-customer-algorithm";
 pub(super) const CUSTOMER_ALGORITHM: &str = "x-amz-server-side-encryption-customer-algorithm";
 pub(super) const IF_MATCH: &str = "if-match";
 pub(super) const IF_NONE_MATCH: &str = "if-none-match";
@@ -216,7 +218,7 @@ pub(super) const SOURCE: Inputs = &[
     input("x-amz-copy-source-if-modified-since", Trimmed),
     input("x-amz-copy-source-if-none-match", Trimmed),
     input("x-amz-copy-source-if-unmodified-since", Trimmed),
-    input("x-amz-copy-source-server-side-encryption-customer-algorithm", OneOf(&["AES256"])),
+    input(SOURCE_ALGORITHM, OneOf(&["AES256"])),
     input("x-amz-copy-source-server-side-encryption-customer-key", Trimmed),
     input("x-amz-copy-source-server-side-encryption-customer-key-md5", Trimmed),
     input(SOURCE_OWNER, Trimmed),
