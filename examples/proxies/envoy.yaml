@@ -34,8 +34,9 @@ static_resources:
                       failure_mode_allow: false
                       status_on_error: {code: ServiceUnavailable}
                       encode_raw_headers: true
-                      # Lets Writ compare the body with its signature. A larger body gets a 413.
-                      with_request_body: {max_request_bytes: 1048576, pack_as_bytes: true}
+                      # Lets Writ compare the body with its signature. A larger body must be unsigned.
+                      with_request_body:
+                        {max_request_bytes: 1048576, allow_partial_message: true, pack_as_bytes: true}
                       grpc_service:
                         envoy_grpc: {cluster_name: writ}
                         timeout: 10s

@@ -8,9 +8,11 @@ http:
       # forwardAuth cannot add a header to its own request only. The last step keeps the key from
       # the backend.
       middlewares: [add-key, ask-writ, remove-key]
-    # A signature covers the body, so Writ must get that too.
+    # A signature covers the body, unless the client says otherwise. Writ must then get the body too.
     signed:
-      rule: HeaderRegexp(`Authorization`, `^AWS4-`) || QueryRegexp(`X-Amz-Signature`, `.`)
+      rule: >-
+        (HeaderRegexp(`Authorization`, `^AWS4-`) || QueryRegexp(`X-Amz-Signature`, `.`))
+        && !Header(`X-Amz-Content-Sha256`, `UNSIGNED-PAYLOAD`)
       service: shop
       middlewares: [add-key, ask-writ-with-body, remove-key]
   middlewares:

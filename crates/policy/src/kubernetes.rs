@@ -35,7 +35,8 @@ pub(crate) const ON_COLLECTIONS: [(&str, &str); 4] = [
 pub(crate) const CREATE: &str = "kubernetes:create";
 
 /// The built-in kinds that have no namespace, by group. A review does not distinguish their
-/// requests from a request for all namespaces, so every other kind counts as having one.
+/// requests from a request for all namespaces, so every other kind counts as having one. A
+/// review puts a namespace's own object into that namespace.
 const WITHOUT_NAMESPACE: [(&str, &[&str]); 13] = [
     (
         "admissionregistration.k8s.io",
@@ -51,7 +52,7 @@ const WITHOUT_NAMESPACE: [(&str, &[&str]); 13] = [
     ("apiextensions.k8s.io", &["customresourcedefinitions"]),
     ("apiregistration.k8s.io", &["apiservices"]),
     ("certificates.k8s.io", &["certificatesigningrequests", "clustertrustbundles"]),
-    ("core", &["componentstatuses", "namespaces", "nodes", "persistentvolumes"]),
+    ("core", &["componentstatuses", "nodes", "persistentvolumes"]),
     ("flowcontrol.apiserver.k8s.io", &["flowschemas", "prioritylevelconfigurations"]),
     ("metrics.k8s.io", &["nodes"]),
     ("networking.k8s.io", &["ingressclasses", "ipaddresses", "servicecidrs"]),

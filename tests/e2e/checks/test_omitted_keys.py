@@ -42,7 +42,7 @@ OF_CREDENTIAL = (
 OF_HEADERS = "aws:(useragent|referer)"
 # A gateway has the client's own request, which passed through no network or service of AWS.
 OF_PROXY = (
-    f"{OF_HEADERS}|aws:(requestedregion|calledvia.*|chatbot.*|ec2instance.*|ismcp.*|viaawsmcp.*"
+    f"{OF_HEADERS}|aws:(calledvia.*|chatbot.*|ec2instance.*|ismcp.*|viaawsmcp.*"
     "|source(account|arn|org.*|owner|vpc.*)|vpc.*)"
 )
 OF_S3 = (

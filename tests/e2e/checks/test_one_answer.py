@@ -110,6 +110,9 @@ def test_a_deny_of_a_whole_service_refuses_a_caller_of_that_service(site):
         ("prod/*", "list  example.com widgets", False),
         ("prod/*", "list dev core configmaps", True),
         ("prod/*", "list  core nodes", True),
+        ("prod/*", "list  core namespaces", False),
+        ("prod/*", "delete prod core namespaces prod", False),
+        ("prod/*", "get dev core namespaces dev", True),
         ("prod/*", "create  example.com widgets", True),
         ("prod/core/secrets/*", "list  core configmaps", True),
         ("dev/core/configmaps/flags", "create dev core configmaps", False),
@@ -121,7 +124,7 @@ def test_a_kubernetes_deny_covers_each_request_that_may_reach_its_object(
 ):
     everything = allow("kubernetes:*", f"{CLUSTER}/*")
     site.permit_user("ada", everything, deny("kubernetes:*", f"{CLUSTER}/{denied}"))
-    names = "verb", "namespace", "group", "resource"
-    attributes = dict(zip(names, request_.split(" "), strict=True))
+    names = "verb", "namespace", "group", "resource", "name"
+    attributes = dict(zip(names, request_.split(" "), strict=False))
     review = review_access(site, user=site.ada.arn, resourceAttributes=attributes)
     assert review.json()["status"]["allowed"] == allowed

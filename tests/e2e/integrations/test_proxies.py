@@ -7,6 +7,8 @@ import tomllib
 
 import grpc
 import pytest
+from botocore.auth import SigV4QueryAuth
+from botocore.awsrequest import AWSRequest
 from support.cluster import eventually, metric_at
 from support.gateways import (
     BALANCER,
@@ -286,6 +288,28 @@ def test_a_signed_body_cannot_be_replaced(ports, ada, name):
         assert (echoed["body"], principals(reply)) == (body, [ada.arn])
         assert "x-writ-gateway-key" not in dict(echoed["headers"])
     assert put(b"", b"", uri="/orders/2").status == 403
+
+
+def test_a_signed_request_without_a_body_cannot_gain_a_chunked_one(port, ada):
+    request = AWSRequest("DELETE", f"http://127.0.0.1:{port}/orders/draft")
+    SigV4QueryAuth(ada.credentials, "shop", "us-east-1").add_auth(request)
+    presigned = "/orders/draft?" + request.url.partition("?")[2]
+    for uri, headers in [
+        ("/orders/draft", sign(ada.credentials, port, "DELETE", "/orders/draft")),
+        (presigned, {}),
+        (presigned.replace("X-Amz-Signature", "%58-Amz-Signature"), {}),
+    ]:
+        assert send(port, "DELETE", uri, headers).status == 200
+        for body in b"9", b"pay 99":
+            assert send(port, "DELETE", uri, headers, iter([body])).status in (401, 403), uri
+
+
+@pytest.mark.parametrize("name", ["caddy", "traefik", "envoy"])
+def test_a_large_body_passes_without_a_signature_of_it(ports, ada, name):
+    request, body = (ports[name], "PUT", "/orders/draft"), b"x" * (2 << 20)
+    unsigned = sign(ada.credentials, *request, headers={"X-Amz-Content-SHA256": "UNSIGNED-PAYLOAD"})
+    for headers in bearer(ada), unsigned:
+        assert len(json.loads(send(*request, headers, body).text)["body"]) == len(body)
 
 
 def test_a_subrequest_without_the_body_cannot_prove_a_signature_of_it(site, ada):

@@ -26,9 +26,7 @@ const OF_AWS: [&str; 13] = [
 
 /// Returns true if a request for a route shows that an omitted key, in lower case, is absent.
 pub fn route_shows_absence(key: &str) -> bool {
-    // Only a signature names a region.
-    key == "aws:requestedregion"
-        || HEADER_KEYS.iter().any(|(_, own)| own.eq_ignore_ascii_case(key))
+    HEADER_KEYS.iter().any(|(_, own)| own.eq_ignore_ascii_case(key))
         || OF_AWS.iter().any(|start| key.starts_with(start))
 }
 

@@ -131,7 +131,8 @@ fn disputed<'a>(context: &'a [v1::ContextEntry]) -> impl Iterator<Item = String>
 /// signature, so only the service can give `aws:RequestedRegion`.
 fn keys_of(request: &v1::SignedHttpRequest) -> gateways::Context {
     let scheme = request.url.split_once("://").filter(|_| !request.url.starts_with('/'));
-    let is_secure = scheme.map(|(scheme, _)| scheme.eq_ignore_ascii_case("https"));
+    let is_secure =
+        scheme.map(|(it, _)| ["https", "wss"].iter().any(|own| it.eq_ignore_ascii_case(own)));
     let transport = is_secure.map(|it| ("aws:SecureTransport".to_owned(), vec![it.to_string()]));
     let of_header = |(name, key): (&str, &str)| {
         let mut found = request.headers.iter().filter(|it| it.name.eq_ignore_ascii_case(name));
