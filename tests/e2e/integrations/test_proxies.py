@@ -337,7 +337,7 @@ def test_a_rule_without_a_variable_takes_no_key_as_absent(site, port):
     assert send(port, "GET", "/catalog", bearer(user)).status == 403
 
 
-@pytest.mark.parametrize("name", ["nginx", "envoy"])
+@pytest.mark.parametrize("name", ["nginx", "caddy", "envoy"])
 def test_an_address_behind_an_unlisted_load_balancer_is_unknown(site, ports, ada, name):
     abroad = {"IpAddress": {"aws:SourceIp": "203.0.113.0/24"}}
     user = site.user(f"hidden-{name}", allow("shop:*"), deny("*", Condition=abroad))
