@@ -22,13 +22,28 @@ export function connectionKeys(origin: string, headers: Headers, request: Reques
   };
 }
 
-/** Only a header's last entry counts: the client can write the proxy's address before it. */
+/**
+ * The address is unknown if its sender forwards for another one. If Express took it from a header,
+ * the entries after it are listed proxies, and only that header counts.
+ */
 function address(headers: Headers, { ip, ips = [], socket }: Request): string | undefined {
-  const plain = (ip ?? socket.remoteAddress)?.replace(/^::ffff:(?=\d+\.)/, "");
+  const own = host(ip ?? socket.remoteAddress ?? "");
   const isResolved = ips.length > 0 || (ip !== undefined && ip !== socket.remoteAddress);
-  const lines = FORWARDING_HEADERS.flatMap((name) => headers.get(name)?.at(-1) ?? []);
-  const isLast = (line: string) => line.split(",").at(-1)?.trim() === plain;
-  return isResolved || lines.every(isLast) ? plain : undefined;
+  const lists = FORWARDING_HEADERS.flatMap((name) => headers.get(name)?.join(",") ?? []).map(
+    (line) => line.split(",").flatMap((entry) => (entry.trim() ? host(entry) : [])),
+  );
+  const [first = []] = lists;
+  const isForwarded = isResolved && first.includes(own);
+  const hops = isForwarded ? first.slice(0, first.lastIndexOf(own)) : lists.flat();
+  return own && hops.every((hop) => hop === own) ? own : undefined;
+}
+
+/** Returns the address in a header's entry, without its port and the prefix of IPv4 in IPv6. */
+function host(entry: string): string {
+  const text = entry.trim().toLowerCase();
+  const named = /(?:^|;)\s*for="?([^";]*)/.exec(text)?.[1] ?? text;
+  const bare = named.replace(/^\[(.*)\](?::\d+)?$|^([\d.]+):\d+$/, "$1$2");
+  return bare.replace(/^::ffff:(?=\d+\.)/, "");
 }
 
 function header(lines: string[] = []): string[] | undefined {

@@ -26,16 +26,30 @@ def connection_keys(origin: str, headers: Headers, client: tuple[str, int] | Non
 
 
 def _address(headers: Headers, host: str, port: int) -> Value:
-    """A server that took the address from a proxy's header reports the port 0, or the header's.
+    """The address is unknown if its sender forwards for another one.
 
-    Only a header's last entry counts, because the client can write the proxy's address before it.
+    A server that took the address from a proxy's header reports the port 0. The entries after that
+    address are then listed proxies, and only the header that the server read counts.
     """
-    plain = re.sub(r"^::ffff:(?=\d+\.)", "", host)
-    last = {
-        headers[it][-1].rpartition(",")[2].strip() for it in FORWARDING_HEADERS if it in headers
-    }
-    is_client = port == 0 or last <= {host, plain, f"{plain}:{port}", f"[{host}]:{port}"}
-    return plain if plain and is_client else UNKNOWN
+    address = _host(host)
+    lists = [
+        [_host(entry) for entry in ",".join(headers[name]).split(",") if entry.strip()]
+        for name in FORWARDING_HEADERS
+        if name in headers
+    ]
+    if port == 0 and lists and address in (hops := lists[0]):
+        lists = [hops[: len(hops) - hops[::-1].index(address)]]
+    return address if address and all(set(hops) <= {address} for hops in lists) else UNKNOWN
+
+
+def _host(entry: str) -> str:
+    """Returns the address in a header's entry, without its port and the prefix of IPv4 in IPv6."""
+    entry = entry.strip().lower()
+    if found := re.search(r'(?:^|;)\s*for="?([^";]*)', entry):
+        entry = found[1]
+    if found := re.fullmatch(r"\[(.*)\](?::\d+)?|([\d.]+):\d+", entry):
+        entry = found[1] or found[2] or ""
+    return re.sub(r"^::ffff:(?=\d+\.)", "", entry)
 
 
 def _header(lines: list[str]) -> Value | Sequence[Value]:
