@@ -78,8 +78,8 @@ def test_a_denied_creation_cannot_be_committed(tracker, statements, is_flushed):
 def test_a_check_follows_a_changed_foreign_key(tracker, statements):
     tracker.permit(*statements)
     ticket = tracker.db.get(tracker.Ticket, 1)
-    before = tracker.tickets.snapshot(ticket)
     for project_id, wanted in (2, True), (6, False):
+        before = tracker.tickets.snapshot(ticket)
         ticket.project_id = project_id
         tracker.db.flush()
         assert tracker.check(ticket) is tracker.update(before, ticket) is wanted
@@ -142,7 +142,8 @@ def test_a_parent_that_cannot_load_is_unknown(tracker):
     with Session(tracker.db.bind) as other:
         detached = other.get(tracker.Ticket, 1)
     guarded = tracker.db.scalars(select(tracker.Ticket).options(raiseload("*"))).first()
-    for ticket in detached, guarded, tracker.Ticket(id=100, project_id=1):
+    assert tracker.check(guarded)
+    for ticket in detached, tracker.Ticket(id=100, project_id=1):
         assert not tracker.check(ticket)
 
 

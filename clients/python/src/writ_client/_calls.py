@@ -10,9 +10,9 @@ import json
 import re
 import threading
 import time
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
-from typing import Any, TypeVar, cast
+from typing import TypeVar, cast
 
 from . import _replies
 from ._errors import RefusedError, TokenRefusedError
@@ -29,7 +29,7 @@ from ._requests import (
     Subject,
     WaitOptions,
 )
-from ._resource import Resource
+from ._resource import Resource, Value
 from ._values import encoded
 
 T = TypeVar("T")
@@ -88,7 +88,7 @@ class Calls:
         self,
         resource: Resource,
         actions: Sequence[str],
-        rows: Iterable[Any],
+        rows: Sequence[Mapping[str, Value]],
         options: ResourceOptions,
         token: str | None,
     ) -> Steps[list[set[str]]]:
@@ -96,7 +96,7 @@ class Calls:
             raise TypeError("give a list of actions, not one string")
         facts: Json = {**options, "verdict_only": True}
         subject = {name: facts.pop(name) for name in Subject.__annotations__ if name in facts}
-        of_rows = [resource.check("", row, **facts) for row in rows]
+        of_rows = [resource._check("", row, cast(ResourceOptions, facts)) for row in rows]
         decisions: list[Decision] = []
         for checks in _batches({**one, "action": action} for one in of_rows for action in actions):
             decisions += yield from self.batch(checks, cast(Subject, subject), token)

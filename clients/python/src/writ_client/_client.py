@@ -74,7 +74,8 @@ class Client:
         **options: Unpack[ResourceOptions],
     ) -> list[set[str]]:
         """Returns the allowed actions of each row, in as few batches as the limits permit."""
-        steps = self._calls.allowed_actions(resource, actions, rows, options, consistency_token)
+        values = resource._read(rows)
+        steps = self._calls.allowed_actions(resource, actions, values, options, consistency_token)
         return self._run(steps)
 
     def check_create(
@@ -183,7 +184,7 @@ class Client:
         token: str | None,
         options: ResourceOptions,
     ) -> Decision:
-        stored, decision = resource._stored(row), None
+        stored, decision = resource._stored(row, before), None
         try:
             checks = resource._write_checks(action, before, _ready(stored.read()), options)
             decision = self._run(self._calls.write(checks, token))
@@ -267,7 +268,8 @@ class AsyncClient:
         **options: Unpack[ResourceOptions],
     ) -> list[set[str]]:
         """Returns the allowed actions of each row, in as few batches as the limits permit."""
-        steps = self._calls.allowed_actions(resource, actions, rows, options, consistency_token)
+        values = await resource._read_async(rows)
+        steps = self._calls.allowed_actions(resource, actions, values, options, consistency_token)
         return await self._run(steps)
 
     async def check_create(
@@ -381,7 +383,7 @@ class AsyncClient:
         token: str | None,
         options: ResourceOptions,
     ) -> Decision:
-        stored, decision = resource._stored(row), None
+        stored, decision = resource._stored(row, before), None
         try:
             checks = resource._write_checks(action, before, await _awaited(stored.read()), options)
             decision = await self._run(self._calls.write(checks, token))

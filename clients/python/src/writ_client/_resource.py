@@ -1,7 +1,7 @@
 """One declaration of a resource, from which its checks and plans come. All of them are strict."""
 
 import re
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import KW_ONLY, dataclass
 from types import MappingProxyType
@@ -65,6 +65,9 @@ class Snapshot:
     values: Mapping[str, Value]
     """The variables and the keys that are not unknown."""
 
+    def _is_of_same_row(self, before: "Snapshot") -> bool:
+        return before.arn == self.arn
+
 
 @dataclass(frozen=True, kw_only=True)
 class Stored:
@@ -109,11 +112,11 @@ class Resource:
 
     def check(self, action: str, row: Any, **options: Unpack[ResourceOptions]) -> Check:
         """Returns the arguments of `Client.check` for a row."""
-        return self._check(action, self._values(row), options)
+        return self._check(action, self._read([row])[0], options)
 
     def snapshot(self, row: Any) -> Snapshot:
         """Keeps a row's facts for `Client.check_update`. Take it before you change the row."""
-        values = self._values(row)
+        values = _values(self._fields, row)
         return Snapshot(self, self._arn(values), MappingProxyType(values))
 
     def plan(self, action: str, **options: Unpack[ResourceOptions]) -> PlanRequest:
@@ -149,10 +152,16 @@ class Resource:
             "absent": self._absent + key_list(options.get("absent", ())),
         }
 
-    def _values(self, row: Any) -> dict[str, Value]:
-        return _values(self._fields, row)
+    def _read(self, rows: Iterable[Any]) -> list[dict[str, Value]]:
+        return [_values(self._fields, row) for row in rows]
 
-    def _stored(self, row: Any) -> Stored:
+    async def _read_async(
+        self, rows: Iterable[Any], in_thread: bool = False
+    ) -> list[dict[str, Value]]:
+        """With `in_thread`, a query that blocks runs in a thread."""
+        return self._read(rows)
+
+    def _stored(self, row: Any, before: Sequence[Any]) -> Stored:
         if not isinstance(row, Stored):
             raise TypeError(
                 "the check of a write needs the row as the database stored it: "
@@ -168,8 +177,13 @@ class Resource:
             raise TypeError("`before` must be this resource's `snapshot`, taken before the change")
         if row is None:
             raise ValueError("`read` found no row: it must use the transaction of the write")
-        states = [*before, row if isinstance(row, Snapshot) else self.snapshot(row)]
-        return [self._check(action, one.values, options) for one in states]
+        after = row if isinstance(row, Snapshot) else self.snapshot(row)
+        if not all(after._is_of_same_row(one) for one in before):
+            raise ValueError(
+                "`before` is the snapshot of another row: to change an ARN without a model, "
+                "check the old row, and decide on the new one with `check_create`"
+            )
+        return [self._check(action, one.values, options) for one in [*before, after]]
 
     def _arn(self, values: Mapping[str, Value]) -> str:
         def fill(part: re.Match[str]) -> str:

@@ -14,7 +14,7 @@ import sqlalchemy as sql
 from sqlalchemy.exc import CompileError
 from sqlalchemy.ext.compiler import compiles
 from sqlalchemy.sql.compiler import SQLCompiler
-from sqlalchemy.sql.visitors import InternalTraversal
+from sqlalchemy.sql.visitors import InternalTraversal, iterate
 from sqlalchemy.types import NullType
 
 from ._replies import Plan
@@ -68,9 +68,11 @@ def parameter(value: str) -> Expression:
     return sql.bindparam("writ", value, type_=NullType(), unique=True)
 
 
-def anchored(part: Expression, key: Expression) -> Expression:
-    """Ties a correlated subquery to the table of `key`. Without that, it would read any row."""
-    return _Filled(sql.literal_column("?0"), part, key)
+def anchored(part: Expression, key: Expression, tables: frozenset[str]) -> Expression:
+    """Ties a correlated subquery of `tables` to the table of `key`, or it would read any row."""
+    element = _Anchored(sql.literal_column("?0"), part, key)
+    element.tables = tables
+    return element
 
 
 class _Sealed(sql.ColumnElement[Any]):
@@ -102,11 +104,34 @@ class _Filled(Joined):
             super()._copy_internals(**options)
 
 
+class _Anchored(_Filled):
+    inherit_cache = True
+    tables: frozenset[str]
+
+    def _copy_internals(self, **options: Any) -> None:
+        count = _count_columns(self, self.tables)
+        super()._copy_internals(**options)
+        if _count_columns(self, self.tables) < count:
+            raise CompileError(
+                "SQLAlchemy would replace a table in the subquery of a `column_property`, and so "
+                "change Writ's filter: use `selectinload`, or declare the key with `Related`"
+            )
+
+
+def _count_columns(clause: Any, tables: frozenset[str]) -> int:
+    """Counts the uses of the columns of `tables`, except inside aliases."""
+    if isinstance(clause, sql.Column):
+        return isinstance(clause.table, sql.Table) and clause.table.name.lower() in tables
+    if isinstance(clause, sql.Alias | sql.Subquery | sql.Table):
+        return 0
+    return sum(_count_columns(child, tables) for child in clause.get_children())
+
+
 @compiles(_Filled)
 def _compile(element: _Filled, compiler: SQLCompiler, **options: Any) -> str:
     if compiler.stack and _is_unjoined(element, compiler.stack[-1]):
         raise CompileError(
-            "the query lacks the table of Writ's filter, which would let every row pass: "
+            "the query does not join the table of Writ's filter, which would let every row pass: "
             "for an alias, use `with_loader_criteria(MODEL, FILTER, include_aliases=True)`"
         )
     text, *parts = element.parts
@@ -134,26 +159,39 @@ def _is_outer(element: _Filled, level: Any) -> bool:
 
 
 def _is_unjoined(element: _Filled, level: Any) -> bool:
-    """Returns true if only the filter brings its table into a query of other tables."""
+    """Returns true if nothing but a filter joins its table to the rows that the query is about."""
     statement, tables = level["selectable"], level["asfrom_froms"]
-    own: set[object] = tables & set(element._from_objects)
+    own: set[Any] = tables & set(element._from_objects)
     if not own or own == tables:
         return False
-    joins: list[set[object]] = [
-        set(one._from_objects) for one in tables if isinstance(one, sql.Join)
-    ]
-    joins += (it for it in _tables(getattr(statement, "whereclause", None)) if len(it) > 1)
-    selected = (it for one in getattr(statement, "selected_columns", ()) for it in _tables(one))
-    return all(own.isdisjoint(one) for one in [*joins, *selected])
+    links = [set(one._from_objects) for one in tables if isinstance(one, sql.Join)]
+    links += map(_tables, _operands(getattr(statement, "whereclause", None)))
+    joined = set(own)
+    while more := [it for it in links if it & joined and it - joined]:
+        joined.update(*more)
+    if not (others := tables - joined):
+        return False
+    selected = [*getattr(statement, "selected_columns", ()), getattr(statement, "table", None)]
+    has_twin = any(isinstance(it, sql.Alias) and it.element in own for it in others)
+    return has_twin or all(joined.isdisjoint(_tables(one)) for one in selected)
 
 
-def _tables(clause: Any) -> Iterator[set[object]]:
-    """Yields the tables of each operand of `AND` and `OR`, except for filters."""
-    if isinstance(clause, sql.BooleanClauseList | sql.Grouping | sql.Label | sql.UnaryExpression):
+def _operands(clause: Any) -> Iterator[Any]:
+    """Yields each operand of `AND` and `OR`."""
+    if isinstance(clause, sql.BooleanClauseList | sql.Grouping | sql.UnaryExpression):
         for child in clause.get_children():
-            yield from _tables(child)
-    elif clause is not None and not isinstance(clause, _Filled):
-        yield set(clause._from_objects)
+            yield from _operands(child)
+    else:
+        yield clause
+
+
+def _tables(clause: Any) -> set[Any]:
+    """Returns the tables that an expression brings into a query, except through a filter."""
+    if clause is None or isinstance(clause, _Filled) or not (own := set(clause._from_objects)):
+        return set()
+    if not any(isinstance(it, _Filled) for it in iterate(clause)):
+        return own
+    return own & set().union(*map(_tables, clause.get_children()))
 
 
 @lru_cache(CACHED_MAX)

@@ -120,7 +120,8 @@ class WritMiddleware:
                 check = {"action": route.action, "resource": route.checks(values)[0]["resource"]}
                 await self._require(caller | check, subject, "missing")
                 raise _denial(subject, "missing", route.action)
-            strict = resource.check(route.action, row, **caller, absent=route.absent)
+            (facts,) = await resource._read_async([row], in_thread=True)
+            strict = resource._check(route.action, facts, caller | {"absent": route.absent})
             decision = await self._require(strict, subject, "hidden")
         else:
             for one in route.checks(values):

@@ -5,17 +5,31 @@ in their places, so that aliases, schemas and expressions work.
 """
 
 import re
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from contextlib import nullcontext
 from dataclasses import dataclass, field
 from functools import partial
 from typing import Any, TypedDict, Unpack, cast
 
-from sqlalchemy import ColumnElement, Select, SQLColumnExpression, inspect, select
+import anyio.to_thread
+from sqlalchemy import ColumnElement, Select, SQLColumnExpression, TableClause, inspect, select
 from sqlalchemy.engine import Dialect as EngineDialect
 from sqlalchemy.orm import QueryableAttribute, RelationshipProperty, Session
+from sqlalchemy.sql import visitors
 from sqlalchemy.util.concurrency import in_greenlet
 
-from ._orm_rows import Link, attribute, is_unsaved, read_back, state_of
+from . import _orm_log
+from ._orm_log import State, Tables, committed_at, is_unsaved, log_of, now, watch
+from ._orm_rows import (
+    Link,
+    attribute,
+    batched,
+    computed,
+    is_stored,
+    read_back,
+    session_of,
+    state_of,
+)
 from ._replies import Plan
 from ._requests import (
     DATE_SUFFIX,
@@ -33,6 +47,10 @@ from ._sql_types import ColumnsTypes, Expression, ModelTypes, Reading
 from ._values import UnreadableError, text, typed
 
 __all__ = ["Columns", "ModelResource", "PlanFields", "Related", "Typed"]
+COMMITTED = (
+    "the write was committed before its check, so a rollback cannot undo it. "
+    "In SQLite, the end of `begin_nested` commits, unless `BEGIN` or a write came before it"
+)
 
 
 @dataclass(frozen=True, eq=False)
@@ -67,6 +85,20 @@ class _Table:
     values: Callable[[Any], list[Any]]
 
 
+@dataclass(frozen=True)
+class _ModelSnapshot(Snapshot):
+    """It knows its row by the object or by the primary key, because an update can change either."""
+
+    _state: State = field(repr=False, compare=False)
+    _key: object = field(repr=False, compare=False)
+    _time: int = field(repr=False, compare=False)
+
+    def _is_of_same_row(self, before: Snapshot) -> bool:
+        if not isinstance(before, _ModelSnapshot) or before._key is None:
+            return False
+        return before._state is self._state or before._key == self._key
+
+
 class ModelResource(Resource):
     """A `Resource` whose fields are a model's attributes, with the types of their columns.
 
@@ -87,6 +119,7 @@ class ModelResource(Resource):
         load: Callable[..., Any] | None = None,
     ) -> None:
         self._names, self._types = Names(dialect), ModelTypes(dialect)
+        self._tables: set[str] = set()
         declared: dict[str, Field | Relation] = {}
         owners: set[object] = set()
         for key, column in fields.items():
@@ -109,27 +142,70 @@ class ModelResource(Resource):
         """Returns the condition for `where`. The plan's request must have come from `plan`."""
         return self._names.filter(plan)
 
-    def _values(self, row: Any) -> dict[str, Value]:
-        if (state := state_of(row)) and is_unsaved(state):
-            raise ValueError(
-                "the row has unsaved changes: make a check or take a `snapshot` before them, "
-                "and decide on them with `check_create` or `check_update`"
-            )
-        return super()._values(row)
-
-    def _stored(self, row: Any) -> Stored:
+    def snapshot(self, row: Any) -> Snapshot:
+        """Keeps a row's facts for `Client.check_update`. Take it before you change the row."""
         if (state := state_of(row)) is None:
-            return super()._stored(row)
+            return super().snapshot(row)
+        _refuse_unsaved(state)
+        if (session := state.session) and state.key in log_of(session).unchecked:
+            raise ValueError(
+                "this transaction has already changed the row: take the `snapshot` before that"
+            )
+        with session.no_autoflush if session else nullcontext():
+            return self._snapshot(batched([row])[0], state, state.key)
+
+    def _snapshot(self, row: Any, state: State, key: object) -> Snapshot:
+        facts = super().snapshot(row)
+        return _ModelSnapshot(self, facts.arn, facts.values, state, key, now())
+
+    def _read(self, rows: Iterable[Any]) -> list[dict[str, Value]]:
+        states = list(filter(None, map(state_of, rows := list(rows))))
+        for state in states:
+            _refuse_unsaved(state)
+        if any(isinstance(it, Relation) for it in self._fields.values()):
+            # A list's query would flush too.
+            for session in filter(None, set(map(session_of, states))):
+                session._autoflush()
+        return super()._read(batched(rows))
+
+    async def _read_async(
+        self, rows: Iterable[Any], in_thread: bool = False
+    ) -> list[dict[str, Value]]:
+        states = list(filter(None, map(state_of, rows := list(rows))))
+        if proxy := next(filter(None, (it.async_session for it in states)), None):
+            return await proxy.run_sync(lambda _: self._read(rows))
+        if in_thread and any(map(session_of, states)):
+            return await anyio.to_thread.run_sync(self._read, rows)
+        return self._read(rows)
+
+    def _stored(self, row: Any, before: Sequence[Any]) -> Stored:
+        if (state := state_of(row)) is None:
+            return super()._stored(row, before)
         if (session := state.session) is None:
             raise ValueError("the check of a write stores the row: add it to a session first")
+        log, key = log_of(session), state.key
+        since = max((it._time for it in before if isinstance(it, _ModelSnapshot)), default=0)
+        # If no flush inserted the row, only the rollback shows whether this transaction did.
+        identity = None if before or key in log.written else state.identity
+        is_in_doubt = since and any(log.committed.get(it, 0) > since for it in self._tables)
 
         def read(session: Session) -> Snapshot:
-            return self.snapshot(read_back(session, state))
+            after = self._snapshot(read_back(session, state), state, key)
+            if (since or not before) and committed_at(state) > since:
+                raise ValueError(COMMITTED)
+            log.unchecked.pop(state.key, None)
+            return after
+
+        def rollback(session: Session) -> None:
+            session.rollback()
+            if is_in_doubt or (identity and is_stored(session, state.mapper, identity)):
+                raise ValueError(COMMITTED)
 
         # Inside `run_sync`, an async session's own session can do I/O.
         if (proxy := state.async_session) and not in_greenlet():
-            return Stored(read=partial(proxy.run_sync, read), rollback=proxy.rollback)
-        return Stored(read=partial(read, session), rollback=session.rollback)
+            run = proxy.run_sync
+            return Stored(read=partial(run, read), rollback=partial(run, rollback))
+        return Stored(read=partial(read, session), rollback=partial(rollback, session))
 
     def _attribute(
         self, key: str, column: SQLColumnExpression[Any] | Typed
@@ -139,7 +215,10 @@ class ModelResource(Resource):
             raise ValueError(f"`{key}` needs a column, a `column_property` or `Related`")
         if (reading := _reading(self._types, column)) is None:
             raise ValueError(_unreadable(key))
-        return reading, partial(_value, _name(column), reading)
+        tables = _subquery_tables(_expression(column))
+        if isinstance(own, QueryableAttribute):
+            self._tables |= watch(own.parent.mapper, tables)
+        return reading, partial(_value, _name(column), reading, tables)
 
     def _relation(self, key: str, related: Related) -> Relation:
         table = self._table(key, related)
@@ -165,6 +244,7 @@ class ModelResource(Resource):
                 "put its other conditions into `where`"
             )
         link, sources = Link(own), {own.target, own.secondary}
+        self._tables |= link.tables
         query: Select[Any] = select(link.remote.label("writ_parent"))
         if own.secondaryjoin is not None:
             query = query.where(own.secondaryjoin)
@@ -305,11 +385,14 @@ def _reading(types: ModelTypes, column: SQLColumnExpression[Any] | Typed) -> Rea
 
 def _part(column: SQLColumnExpression[Any] | Typed, reading: Reading) -> Expression:
     own = column.column if isinstance(column, Typed) else column
-    if reading.expression._from_objects or not isinstance(own, QueryableAttribute):
+    if not isinstance(own, QueryableAttribute):
         return reading.expression
     mapper = own.parent.mapper
+    others = _subquery_tables(reading.expression) - _orm_log.names(mapper.tables)
+    if reading.expression._from_objects and not others:
+        return reading.expression
     key = getattr(own.parent.entity, mapper.get_property_by_column(mapper.primary_key[0]).key)
-    return anchored(reading.expression, _expression(key))
+    return anchored(reading.expression, _expression(key), others)
 
 
 def _name(column: SQLColumnExpression[Any] | Typed) -> str:
@@ -328,8 +411,22 @@ def _unreadable(key: str) -> str:
     )
 
 
-def _value(name: str, reading: Reading, row: Any) -> Any:
-    value = attribute(row, name)
+def _refuse_unsaved(state: State) -> None:
+    if is_unsaved(state):
+        raise ValueError(
+            "the row has unsaved changes: make a check or take a `snapshot` before them, "
+            "and decide on them with `check_create` or `check_update`"
+        )
+
+
+def _subquery_tables(expression: Expression) -> Tables:
+    queries = (it for it in visitors.iterate(expression) if isinstance(it, Select))
+    parts = (part for query in queries for part in visitors.iterate(query))
+    return _orm_log.names(it for it in parts if isinstance(it, TableClause))
+
+
+def _value(name: str, reading: Reading, tables: Tables, row: Any) -> Any:
+    value = computed(row, name, tables) if tables else attribute(row, name)
     return _without_padding(value) if reading.is_padded else value
 
 
