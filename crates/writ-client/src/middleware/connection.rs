@@ -3,7 +3,7 @@
 //! **Invariants.** A key that the request leaves in doubt is unknown. A proxy's address never
 //! counts as the client's, even if the client has written it into a forwarding header.
 
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 
 use http::{
     HeaderMap, HeaderName, HeaderValue,
@@ -36,14 +36,27 @@ pub(super) fn caller(subject: Subject, origin: &str, parts: &Parts, source_ip: S
     caller
 }
 
-/// Only a header's last entry shows that an address is the client's, unless `source_ip` itself
-/// took it from a header.
+/// The address is unknown if its sender forwards for another one. If `source_ip` took it from a
+/// header, the entries after it are listed proxies, and only that header counts.
 fn address(parts: &Parts, source_ip: SourceIp) -> Option<String> {
     let address = source_ip(parts)?.to_canonical();
-    let text = address.to_string();
-    let is_last = |name: &&str| entries(&parts.headers, name).last().is_none_or(|it| *it == text);
-    (FORWARDING_HEADERS.iter().all(is_last) || follows_headers(parts, source_ip, address))
-        .then_some(text)
+    let hops = |name| entries(&parts.headers, name).into_iter().filter(|it| !it.is_empty());
+    let mut lists = FORWARDING_HEADERS.map(|name| Vec::from_iter(hops(name).map(|it| host(&it))));
+    let read =
+        lists.iter().find_map(|hops| hops.get(..hops.iter().rposition(|it| *it == Some(address))?));
+    if let Some(earlier) = read.filter(|_| follows_headers(parts, source_ip, address)) {
+        lists = [earlier.to_vec(), Vec::new(), Vec::new()];
+    }
+    lists.iter().flatten().all(|hop| *hop == Some(address)).then(|| address.to_string())
+}
+
+/// Returns the address in one entry of a forwarding header.
+fn host(entry: &str) -> Option<IpAddr> {
+    let entry = entry.to_ascii_lowercase();
+    let client = entry.split(';').find_map(|pair| pair.trim().strip_prefix("for="));
+    let text = client.unwrap_or(&entry).trim_matches('"');
+    let with_port = || Some(text.parse::<SocketAddr>().ok()?.ip());
+    Some(text.trim_matches(['[', ']']).parse().ok().or_else(with_port)?.to_canonical())
 }
 
 /// Returns true if `source_ip` gives another address once the headers have that one in its place.
