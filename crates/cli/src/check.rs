@@ -51,7 +51,7 @@ pub(crate) async fn run(
         resource_policy: resource_policy.unwrap_or_default(),
         resource_account: arguments.resource_account.unwrap_or_default(),
         request: None,
-        strict: Some(true),
+        strict: true,
         absent: arguments.absent,
         unknown: Vec::new(),
     };

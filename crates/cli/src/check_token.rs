@@ -55,7 +55,6 @@ pub(crate) async fn run(
         action,
         resource: resource.clone().unwrap_or_else(|| "*".to_owned()),
         context: group(context),
-        strict: Some(true),
         absent,
         explain: true,
         ..CheckRequest::default()

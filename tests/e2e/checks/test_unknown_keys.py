@@ -33,7 +33,6 @@ def grpc(site):
     ("fields", "expected"),
     [
         ({}, None),
-        ({"strict": False}, False),
         ({"strict": True}, None),
         ({"strict": True, "context": {SECRET: ["yes"]}}, True),
         ({"strict": True, "context": {SECRET: ["no"]}}, False),
@@ -61,6 +60,11 @@ def test_http_and_grpc_read_a_key_alike_and_name_an_unknown_one(site, grpc, fiel
     assert verdicts[reply.verdict].name == f"VERDICT_{http['verdict'].upper()}"
     for keys in http["explanation"]["contested_keys"], reply.explanation.contested_keys:
         assert [key.lower() for key in keys] == ([SECRET.lower()] if expected is None else [])
+
+
+def test_a_caller_over_http_may_declare_every_omitted_key_absent(site):
+    site.permit_user("ada", *probes(IS_SECRET))
+    assert site.truth({"principal": site.ada.arn}, strict=False) is False
 
 
 def test_a_computed_number_is_compared_by_its_value(site):

@@ -4,6 +4,7 @@
 //! could otherwise turn a deny into an allow. Parsing never recurses on the input.
 
 use aws_api::ApiError;
+use policy::Shown;
 use serde::Deserialize;
 use serde_json::value::RawValue;
 use wire::v1;
@@ -241,7 +242,8 @@ impl Item<'_> {
         // AWS's APIs return a policy as a string that holds JSON.
         let policy =
             self.resource_policy.map(|raw| scalar(raw).unwrap_or_else(|| raw.get().to_owned()));
-        check_messages::check(v1::CheckRequest {
+        let shown = if self.strict == Some(false) { Shown::ALL } else { Shown::NOTHING };
+        let check = check_messages::check(v1::CheckRequest {
             principal: self.principal.unwrap_or_default(),
             request: self.request.map(|signed| signed.into_message()),
             bearer_token: self.bearer_token.unwrap_or_default(),
@@ -252,12 +254,13 @@ impl Item<'_> {
             resource_account: self.resource_account.unwrap_or_default(),
             consistency_token: self.consistency_token.unwrap_or_default(),
             wait_ms: self.wait_ms.unwrap_or_default().0,
-            strict: self.strict,
+            strict: true,
             absent: self.absent.unwrap_or_default().0,
             unknown: self.unknown.unwrap_or_default().0,
             explain: self.explain.unwrap_or_default(),
             verdict_only: self.verdict_only.unwrap_or_default(),
-        })
+        })?;
+        Ok(Check { shown, ..check })
     }
 }
 

@@ -42,7 +42,7 @@ pub(crate) fn check(message: v1::CheckRequest) -> Result<Check, BadField> {
         resource_account,
         request,
         bearer_token,
-        strict,
+        strict: _,
         absent,
         mut unknown,
     } = message;
@@ -81,7 +81,7 @@ pub(crate) fn check(message: v1::CheckRequest) -> Result<Check, BadField> {
         context: shown_keys,
         unknown_keys: &[],
         unreadable_keys: unknown,
-        shown: if strict == Some(false) { Shown::ALL } else { Shown::NOTHING },
+        shown: Shown::NOTHING,
         absent_keys: absent,
         resource_policy: present(resource_policy),
         resource_account: account.map_err(|_| bad("resource_account", "must be 12 digits"))?,
