@@ -74,7 +74,7 @@ def test_an_explained_refusal_says_what_would_allow_it(cluster):
     explained = cluster.writ(*question, "--explain")
     assert explained.returncode == DENIED, explained.stderr
     assert "identity-based policy (1 attached): allows nothing of this" in explained.stdout
-    wanted = "would be allowed if aws:MultiFactorAuthPresent were `true` (it is absent):"
+    wanted = "would be allowed if aws:MultiFactorAuthPresent were `true` (it is contested or unknown):"
     assert wanted in explained.stdout, explained.stdout
     assert f"statement 1 of {arn}/inline/mfa, line 1 column 41" in explained.stdout, explained.stdout
     assert "because no identity-based policy allows the s3:GetObject action" in explained.stdout

@@ -11,7 +11,8 @@ CASES = [
     ({}, "OK"),
     ({"x-forwarded-for": BLOCKED}, "PERMISSION_DENIED"),
     ({"x-forwarded-for": f"192.0.2.1, {BLOCKED}:443"}, "PERMISSION_DENIED"),
-    ({"x-forwarded-for": f"{BLOCKED}, 192.0.2.1"}, "OK"),
+    ({"x-forwarded-for": "192.0.2.1"}, "OK"),
+    ({"x-forwarded-for": f"{BLOCKED}, 192.0.2.1"}, "PERMISSION_DENIED"),
     ({"x-forwarded-for": "192.0.2.1", "x-forwarded-proto": "http"}, "PERMISSION_DENIED"),
     ({"x-forwarded-for": "unknown"}, "INVALID_ARGUMENT"),
 ]
@@ -30,7 +31,9 @@ def test_forwarding_headers_count_only_from_a_trusted_proxy(tmp_path, trusted):
         iam.put_user_policy(UserName="app", PolicyName="no", PolicyDocument=policy(*denies))
         client = Grpc(cluster, 1)
         for headers, expected in CASES:
-            assert code(client, key, headers) == (expected if trusted == "127.0.0.1" else "OK")
+            # Behind an unlisted proxy, the address is unknown.
+            is_read = trusted == "127.0.0.1" or not headers
+            assert code(client, key, headers) == (expected if is_read else "PERMISSION_DENIED")
 
 
 def code(client, key, headers):

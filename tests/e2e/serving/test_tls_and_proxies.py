@@ -5,6 +5,7 @@ import json
 import shutil
 import socket
 import ssl
+from functools import partial
 
 from botocore.exceptions import ClientError
 from support import programs
@@ -12,7 +13,7 @@ from support.cluster import eventually
 from support.issuer import certificate
 
 PROXY = "127.0.0.9"
-FORGED = {"X-Forwarded-For": "192.0.2.1", "X-Forwarded-Proto": "https"}
+FORGED = {"X-Forwarded-Proto": "https"}
 # Each action tests one condition.
 DENIALS = {
     "ListUsers": {"Bool": {"aws:SecureTransport": "false"}},
@@ -54,9 +55,9 @@ def restricted_user(iam):
     }
 
 
-def allowed(iam):
+def allowed(iam, forged=FORGED):
     """Returns the actions that succeed for a client that forges the forwarding headers."""
-    iam.meta.events.register("before-send", lambda request, **_: request.headers.update(FORGED))
+    iam.meta.events.register("before-send", lambda request, **_: request.headers.update(forged))
     found = set()
     for action in DENIALS:
         try:
@@ -107,7 +108,11 @@ def test_forwarding_headers_count_only_from_the_trusted_proxy(servers, tmp_path)
             f"http://127.0.0.1:{plain}": {"ListGroups"},
             f"http://{node.aws}": {"ListGroups"},
         }.items():
-            assert allowed(servers.client(url, verify=str(tls / "ca.pem"), **user)) == expected, url
+            client = partial(servers.client, url, verify=str(tls / "ca.pem"), **user)
+            assert allowed(client()) == expected, url
+            # A client that names another address looks like an unlisted proxy.
+            hidden = allowed(client(), FORGED | {"X-Forwarded-For": "192.0.2.1"})
+            assert hidden == expected - {"ListGroups"}, url
 
     def sources():
         files = node.data_dir.glob("audit/AWSLogs/*/CloudTrail/**/*.json.gz")
@@ -116,5 +121,5 @@ def test_forwarding_headers_count_only_from_the_trusted_proxy(servers, tmp_path)
             one["sourceIPAddress"] for log in logs for one in log if one["eventName"] in DENIALS
         ]
 
-    eventually(lambda: len(sources()) == 9, 60, "all audit records")
+    eventually(lambda: len(sources()) == 18, 60, "all audit records")
     assert set(sources()) == {"127.0.0.1"}
