@@ -100,7 +100,7 @@ def plan_fields(template: str) -> Json:
 def check_fields(template: str, row: Json) -> Json:
     """The check that a row stands for."""
     parts = {name: "" if value is None else value for name, value in row.items()}
-    keys = {key: [] if row[name] is None else row[name] for key, name in KEYS.items()}
+    keys: Json = {key: [] if row[name] is None else row[name] for key, name in KEYS.items()}
     resource = PREFIX + template.format(**parts)
     return {
         "action": ACTION,
