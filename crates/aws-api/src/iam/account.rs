@@ -35,8 +35,10 @@ pub(crate) const ACTIONS: &[Action] = &[
         params.finish()?;
         Ok(Call::Query(Query::GetAccountSummary(GetSummary)))
     }),
-    Action::new("GetAccountAuthorizationDetails", details)
-        .but("The extra member `WritGrants` has the ends of [grants](../administer/grants.md#exports-and-imports)"),
+    Action::new("GetAccountAuthorizationDetails", details).but(
+        "The extra member `WritGrants` has the ends of \
+            [grants](../administer/grants.md#exports-and-imports)",
+    ),
     Action::new("SetSecurityTokenServicePreferences", |mut params| {
         let version = params.required("GlobalEndpointTokenVersion");
         params.finish()?;

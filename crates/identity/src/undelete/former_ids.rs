@@ -54,7 +54,7 @@ impl Step<'_> {
         let former = Vec::from_iter(bin.ancestry(old));
         for (key, sides) in bin.identity.index().documents(&[]) {
             let Ok(slot) = KeyRef::from_bytes(key) else { continue };
-            let is_shared = [GUARD_RAIL.tag(), AWS_POLICY.tag()].contains(&slot.tag);
+            let is_shared = field::rules(slot.tag).is_organization_policy();
             let is_own = slot.account == bin.account && !is_shared;
             let is_foreign_trust = !is_own && slot.tag == TRUST_POLICY.tag();
             if !is_own && !is_shared && !is_foreign_trust {

@@ -29,7 +29,8 @@ pub(super) struct Proof<'a> {
 }
 
 impl Proof<'_> {
-    /// Returns the failures of the present, or else those after the first end of a grant that has any.
+    /// Returns the failures of the present, or else those after the first end of a grant
+    /// that has any.
     pub(super) fn failures(&self) -> Result<Vec<String>, String> {
         let next = |subject: &Subject| match subject {
             Subject::Account(sandbox) => sandbox.after_next_grant(),

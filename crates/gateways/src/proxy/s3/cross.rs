@@ -218,7 +218,7 @@ fn operations() -> impl Iterator<Item = (Level, &'static Row)> {
     levels.flat_map(|level| rows(level).iter().map(move |row| (level, row)))
 }
 
-/// Returns the inputs of the table, of the refused operations and of the routers, with valid values.
+/// Returns the inputs of the table, the refused operations and the routers, with valid values.
 fn crossed_inputs() -> BTreeMap<(At, String), BTreeSet<String>> {
     let mut all = BTreeMap::<_, BTreeSet<_>>::new();
     let mut add = |at, name: String, value| {

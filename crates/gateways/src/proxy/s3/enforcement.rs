@@ -60,7 +60,7 @@ pub(super) fn may_ignore(kind: StoreKind, call: &Call<'_>, name: &str) -> bool {
     }
 }
 
-/// Returns true if the store may keep a part in the clear, although its upload asked for encryption.
+/// Whether the store may keep a part in the clear, although its upload asked for encryption.
 pub(super) fn may_not_encrypt_part(kind: StoreKind, call: &Call<'_>) -> bool {
     matches!(kind, Seaweedfs | Other) && call.row.copies && call.row.continues_upload()
 }

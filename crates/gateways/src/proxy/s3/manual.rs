@@ -68,8 +68,8 @@ fn inputs() -> String {
         }
     }
     format!(
-        "\n## Inputs\n\nA request may have only the parameters and headers of its operation. Writ does \
-        not read the other headers of HTTP, such as `Range`.\n\n\
+        "\n## Inputs\n\nA request may have only the parameters and headers of its operation. \
+        Writ does not read the other headers of HTTP, such as `Range`.\n\n\
         | Operation | Request | Optional parameters | Headers |\n|---|---|---|---|\n{}\
         | Any | | {} | {} |\n",
         String::from_iter(lines),
@@ -88,9 +88,11 @@ fn types() -> String {
         let key = if input.is_key { "Yes" } else { "" };
         groups.entry((place, input.kind.describe(), key, actions)).or_default().insert(show(input));
     }
-    let mut text = "\n## Types\n\nWrit refuses a value of another type. A name with several rows has the \
-        type and the actions that fit its operation. The value `false` needs no further action.\n\n\
-        | Place | Names | The value is | Condition key `s3:NAME` | Further actions |\n|---|---|---|---|---|\n"
+    let mut text = "\n## Types\n\nWrit refuses a value of another type. A name with several \
+        rows has the type and the actions that fit its operation. The value `false` needs no \
+        further action.\n\n\
+        | Place | Names | The value is | Condition key `s3:NAME` | Further actions |\n\
+        |---|---|---|---|---|\n"
         .to_owned();
     for ((place, kind, key, actions), names) in groups {
         let names = Vec::from_iter(names).join(" ");

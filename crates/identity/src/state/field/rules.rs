@@ -349,6 +349,11 @@ impl Rules {
         if let Content::Document(kind) = self.content { Some(kind) } else { None }
     }
 
+    /// Whether the field holds a policy of the organization, which applies in every account.
+    pub(crate) fn is_organization_policy(&self) -> bool {
+        matches!(self.conflict, Conflict::Inbox(ConflictKind::GuardRail | ConflictKind::AwsPolicy))
+    }
+
     pub(crate) fn secret(&self) -> Option<&'static SecretField> {
         if let Content::Secret(secret) = self.content { Some(secret) } else { None }
     }
