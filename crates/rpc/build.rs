@@ -25,8 +25,8 @@ fn main() -> Result<(), Box<dyn Error>> {
     Ok(fs::write(generated, prettyplease::unparse(&file))?)
 }
 
-/// Gives each method of a service's trait a body, so that a new method breaks no implementation.
-/// tonic's own option for this would remove the traits' associated types.
+/// Gives each method of a service's trait a body, because a node serves most unary methods from its
+/// table of operations. tonic's own option for this would remove the traits' associated types.
 fn add_default_methods(items: &mut [Item]) {
     for item in items {
         if let Item::Mod(syn::ItemMod { content: Some((_, inner)), .. }) = item {

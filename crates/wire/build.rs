@@ -32,10 +32,6 @@ fn main() -> Result<(), Box<dyn Error>> {
         ".writ.v1.SignedHttpRequest",
     ]);
     config.btree_map([".writ.v1.PlanRelation", ".writ.v1.PlanRequest", ".writ.v1.Subscribe"]);
-    // A release has these traits, which prost omits for a message with a list of messages.
-    for name in ["AccessDifference", "CallsChange", "CompareAccessRequest.change"] {
-        config.type_attribute(format!(".writ.v1.{name}"), "#[derive(Eq, Hash)]");
-    }
     config.compile_fds(descriptors)?;
     Ok(())
 }

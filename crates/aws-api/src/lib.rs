@@ -12,7 +12,6 @@ pub mod analyzer;
 pub mod audit;
 mod authz;
 mod call;
-mod compat;
 #[cfg(test)]
 mod compatibility;
 mod credentials;
@@ -33,6 +32,3 @@ pub use error::{ApiError, Fault};
 pub use refusal::error_of;
 pub use service::Service;
 pub use sts::federation::is_unsigned;
-
-#[doc(hidden)]
-pub use compat::*;

@@ -78,7 +78,6 @@ pub fn error_of(error: &Error) -> ApiError {
         )),
         Error::LinkedRole(fault) => ApiError::invalid_input(linked_role(fault)),
         Error::Provider(fault) => provider_fault(fault),
-        Error::MalformedMetadata => ApiError::invalid_input("Could not parse metadata"),
         Error::UnusableSamlKey => ApiError::invalid_input(
             "The private key must be an unencrypted RSA key of 2048 to 4096 bits in PEM format.",
         ),

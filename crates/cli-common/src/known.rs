@@ -16,6 +16,8 @@ pub struct Known {
     pub removed: Vec<u32>,
     /// What each member has on its disk.
     pub durable: Vec<VersionVector>,
+    /// The id of the session key that last revoked all sessions.
+    pub revoking_session_key: u32,
 }
 
 /// Asks a writer what the members have.
@@ -23,26 +25,13 @@ pub struct Known {
 /// # Errors
 /// When none answers, or it refuses.
 pub async fn known(common: &Common, environment: &Environment) -> Result<Known, Error> {
-    Ok(Known::with_revoking_key(common, environment).await?.0)
-}
-
-impl Known {
-    /// As [`known`], with the id of the session key that last revoked all sessions.
-    #[doc(hidden)]
-    pub async fn with_revoking_key(
-        common: &Common,
-        environment: &Environment,
-    ) -> Result<(Self, u32), Error> {
-        let session = Session::new(environment)?;
-        let connection = session.connect_any(common, Prefer::Writers).await?;
-        let reply = get_status(connection).await.map_err(Error::Refused)?;
-        let key = reply.revoking_session_key;
-        Ok((known_of(reply), key))
-    }
+    let session = Session::new(environment)?;
+    let connection = session.connect_any(common, Prefer::Writers).await?;
+    get_status(connection).await.map(known_of).map_err(Error::Refused)
 }
 
 fn known_of(reply: GetStatusReply) -> Known {
-    let GetStatusReply { cluster_id, nodes, next_node, .. } = reply;
+    let GetStatusReply { cluster_id, nodes, next_node, revoking_session_key, .. } = reply;
     let entries = nodes.iter().filter_map(|status| status.entry.as_ref());
     let listed: std::collections::BTreeSet<u32> = entries.map(|entry| entry.node).collect();
     let pruned = (1..next_node).filter(|node| !listed.contains(node));
@@ -55,5 +44,5 @@ fn known_of(reply: GetStatusReply) -> Known {
             durable.extend(status.durable);
         }
     }
-    Known { cluster_id, removed, durable }
+    Known { cluster_id, removed, durable, revoking_session_key }
 }

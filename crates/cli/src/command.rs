@@ -3,7 +3,6 @@
 use clap::Subcommand;
 
 use crate::{
-    Common,
     access::Access,
     arguments::{Account, Check, Conflicts, Node, Policy, Status, Token, Wait},
 };
@@ -15,12 +14,7 @@ pub enum Command {
     Status(Status),
     /// Check every member's progress, clock, disks, certificates, version and settings, and the
     /// quorum. Exits with 1 on a problem. Requires writ:GetClusterStatus.
-    #[command(name = "doctor")]
-    Diagnose(crate::doctor::Arguments),
-    /// The released form of [`Self::Diagnose`], without its further options.
-    #[doc(hidden)]
-    #[command(skip)]
-    Doctor(Status),
+    Doctor(crate::doctor::Arguments),
     /// Check an account and the nodes against PCI DSS v4.0.1, and apply a preset.
     #[command(subcommand)]
     Compliance(crate::compliance::Command),
@@ -69,12 +63,7 @@ pub enum Command {
     Import(crate::import::Arguments),
     /// Print the account in the format that `writ import` reads, now or as of a time. Requires
     /// iam:GetAccountAuthorizationDetails.
-    #[command(name = "export")]
-    ExportAt(crate::export::Arguments),
-    /// The released form of [`Self::ExportAt`], without its further options.
-    #[doc(hidden)]
-    #[command(skip)]
-    Export(Common),
+    Export(crate::export::Arguments),
     /// Show the changes between two times or exports, with their authors, and prepare their
     /// undoing. Requires iam:GetAccountAuthorizationDetails.
     ///

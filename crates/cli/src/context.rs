@@ -1,7 +1,5 @@
-//! `writ context`, and the released paths of the context file's types.
+//! `writ context`.
 
 pub(crate) mod command;
 
 pub(crate) use cli_common::context::store;
-#[doc(hidden)]
-pub use cli_common::context::{Context, ContextCredentials, ContextNode};

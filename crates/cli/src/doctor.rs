@@ -28,12 +28,6 @@ pub struct Arguments {
     bundle: Option<PathBuf>,
 }
 
-impl From<arguments::Status> for Arguments {
-    fn from(status: arguments::Status) -> Self {
-        Self { status, bundle: None }
-    }
-}
-
 pub(crate) async fn run(
     Arguments { status: arguments, bundle }: Arguments,
     environment: &Environment,

@@ -58,12 +58,6 @@ pub(crate) struct Export {
     pub(crate) contested_ids: Vec<String>,
 }
 
-impl From<Common> for Arguments {
-    fn from(common: Common) -> Self {
-        Self { at: None, common }
-    }
-}
-
 pub(crate) async fn run<'a>(
     Arguments { at, common }: Arguments,
     (environment, archive): (&'a Environment, Option<ArchiveReader<'a>>),

@@ -13,11 +13,11 @@ use rpc::v1::keys_client::KeysClient;
 use wire::v1::{self, KeyKind, key_status::Phase};
 
 use crate::{
-    Admin, CALL_WITHIN, Environment, Error, Exit, Output,
+    Admin, Environment, Error, Exit, Output,
     admin::{self, Caller},
     certificates, duration,
     options::Format,
-    session::request,
+    session::{CALL_WITHIN, request},
 };
 
 const POLL_EVERY: Duration = Duration::from_millis(500);

@@ -19,7 +19,7 @@ mod check_token;
 mod command;
 mod compliance;
 mod conflicts;
-pub mod context;
+mod context;
 mod diff;
 mod doctor;
 mod drain;
@@ -54,15 +54,11 @@ mod watch;
 
 use std::{io::Write, pin::Pin};
 
-pub use cli_common::{Admin, Common, Environment, Error, Exit};
-// Released paths of items that `cli-common` holds.
 pub use check_token::CheckTokenArguments;
-#[doc(hidden)]
-pub use cli_common::{
-    Credentials, Known, default_profile, known, request_backup, session::CALL_WITHIN, text_file,
-    toml_file,
+pub use cli_common::{Admin, Common, Environment, Error, Exit};
+use cli_common::{
+    Credentials, default_profile, exit, node, options, session, text_file, toml_file,
 };
-use cli_common::{exit, node, options, session};
 pub use command::Command;
 pub use export::ArchiveReader;
 pub use import::Dump;
@@ -101,37 +97,17 @@ impl Output<'_> {
     }
 }
 
-/// [`run`], compiled in this crate instead of the caller's, so that it builds beside `server`.
+/// Runs a command. With `archive`, `writ export` and `writ diff` call no node.
+///
+/// The future is boxed, so that this crate compiles it, beside `server`.
 #[inline(never)]
-pub fn run_boxed<'a>(
-    command: Command,
-    environment: &'a Environment,
-    output: &'a mut Output<'_>,
-) -> Pin<Box<dyn Future<Output = Result<Exit, Error>> + 'a>> {
-    run_with_archive(command, None, environment, output)
-}
-
-/// As [`run_boxed`]. With `archive`, `writ export` and `writ diff` call no node.
-#[inline(never)]
-pub fn run_with_archive<'a>(
+pub fn run<'a>(
     command: Command,
     archive: Option<ArchiveReader<'a>>,
     environment: &'a Environment,
     output: &'a mut Output<'_>,
 ) -> Pin<Box<dyn Future<Output = Result<Exit, Error>> + 'a>> {
     Box::pin(execute(command, archive, environment, output))
-}
-
-/// Runs a command.
-///
-/// # Errors
-/// When it could not be done; [`Error::exit`] tells the exit code.
-pub async fn run(
-    command: Command,
-    environment: &Environment,
-    output: &mut Output<'_>,
-) -> Result<Exit, Error> {
-    execute(command, None, environment, output).await
 }
 
 async fn execute<'a>(
@@ -142,8 +118,7 @@ async fn execute<'a>(
 ) -> Result<Exit, Error> {
     match command {
         Command::Status(arguments) => status::run(arguments, environment, output).await,
-        Command::Diagnose(arguments) => doctor::run(arguments, environment, output).await,
-        Command::Doctor(status) => doctor::run(status.into(), environment, output).await,
+        Command::Doctor(arguments) => doctor::run(arguments, environment, output).await,
         Command::Compliance(command) => compliance::run(command, environment, output).await,
         Command::Context(command) => context::command::run(command, environment, output).await,
         Command::Login(arguments) => login::login(arguments, environment, output).await,
@@ -158,10 +133,7 @@ async fn execute<'a>(
         Command::Policy(command) => policy::run(command, output),
         Command::Access(command) => access::run(command, environment, output).await,
         Command::Import(arguments) => import::run(arguments, environment, output).await,
-        Command::ExportAt(arguments) => {
-            export::run(arguments, (environment, archive), output).await
-        }
-        Command::Export(common) => export::run(common.into(), (environment, archive), output).await,
+        Command::Export(arguments) => export::run(arguments, (environment, archive), output).await,
         Command::Diff(arguments) => diff::run(arguments, (environment, archive), output).await,
         Command::Conflicts(command) => conflicts::run(command, environment, output).await,
         Command::User(command) => user::run(command, environment, output).await,

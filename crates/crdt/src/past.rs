@@ -81,36 +81,13 @@ impl<M, C> Blank for PastSlotWith<M, C> {
 }
 
 impl<M, C: Cause<M>> PastWith<M, C> {
-    /// Takes down a transaction's writes, each before it is applied to its slot's siblings. `each`
-    /// is told what it found, and whether the slot has a view that has to be looked at again.
+    /// Records a transaction's writes, each before it is applied to its slot's siblings. `each`
+    /// receives what the write found, and whether the slot has a view to compute again.
+    ///
+    /// `is_same` decides whether two values of a key are equal. A write that `restates` accepts is
+    /// not doubted together with an equal value that it overwrites. It finds that value
+    /// [`Found::Doubted`].
     pub fn record<'a>(
-        &mut self,
-        transaction: (Dot, &VersionVector),
-        writes: impl IntoIterator<Item = (&'a Write, &'a [Sibling<M>])>,
-        each: impl FnMut(&'a Write, &'a [Sibling<M>], Found, bool),
-    ) where
-        M: 'a,
-    {
-        self.record_by(transaction, writes, |_, one, other| one == other, each);
-    }
-
-    /// Like [`Self::record`]. `is_same` decides whether two values of a key are equal.
-    pub fn record_by<'a>(
-        &mut self,
-        transaction: (Dot, &VersionVector),
-        writes: impl IntoIterator<Item = (&'a Write, &'a [Sibling<M>])>,
-        is_same: impl Fn(&[u8], Option<&Value>, Option<&Value>) -> bool,
-        each: impl FnMut(&'a Write, &'a [Sibling<M>], Found, bool),
-    ) where
-        M: 'a,
-    {
-        self.record_restating(transaction, writes, is_same, |_| false, each);
-    }
-
-    /// Like [`Self::record_by`]. A write that `restates` accepts is not doubted together with an
-    /// equal value that it overwrites. It finds that value [`Found::Doubted`].
-    #[doc(hidden)]
-    pub fn record_restating<'a>(
         &mut self,
         (dot, deps): (Dot, &VersionVector),
         writes: impl IntoIterator<Item = (&'a Write, &'a [Sibling<M>])>,

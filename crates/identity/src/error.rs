@@ -384,9 +384,6 @@ pub enum Error {
     /// Writ cannot use an identity provider.
     #[error(transparent)]
     Provider(#[from] crate::iam::provider::ProviderFault),
-    /// Kept for programs that name it. Writ returns [`Self::Provider`], which has the cause.
-    #[error("the SAML metadata are malformed, or of no identity provider")]
-    MalformedMetadata,
     /// AWS: `InvalidInput`: what shall decrypt a SAML provider's assertions cannot.
     #[error("the private key is no unencrypted RSA key in PEM of 2048 to 4096 bits")]
     UnusableSamlKey,

@@ -17,7 +17,6 @@ pub mod analysis;
 mod authority;
 pub mod authz;
 mod command;
-mod compat;
 pub mod console;
 pub mod credentials;
 pub mod directory;
@@ -39,13 +38,12 @@ mod uuid;
 
 pub use authority::{Admission, Authority, Issue};
 pub use authz::access::{
-    AccessChange, CHANGES_PER_PAGE_MAX, CompareAccess, EXAMPLES_MAX, Holder, NewVersion,
-    PRINCIPALS_PER_PAGE_MAX, PolicyChange, PrincipalAccess, WhoCan, access_ends, compare_access,
-    what_can, who_can, who_can_with,
+    CHANGES_PER_PAGE_MAX, EXAMPLES_MAX, Holder, NewVersion, PRINCIPALS_PER_PAGE_MAX,
+    PrincipalAccess, WhoCan, access_ends, what_can, who_can,
 };
 pub use authz::authorize::authorize;
 pub use authz::check::{CheckRequest, check, explain, principal_account, principal_id, verdict};
-pub use authz::compiled::{PolicySetInterner, Prepared, PreparedOf};
+pub use authz::compiled::{PolicySetInterner, Prepared};
 pub use authz::principal::{
     AccountInfo, Accounts, Caller, Ctx, Federation, Principal, RequestContext, Session,
 };
@@ -54,7 +52,7 @@ pub use authz::profile_cache::ProfileCache;
 pub use command::{Command, ControlChange, Outcome, Query, Reply, execute, query};
 #[doc(hidden)]
 pub use command::{QUERIES, rules::CommandRules, table::COMMANDS};
-pub use credentials::access_key::{NewAccessKey, first_root_key, is_untouched};
+pub use credentials::access_key::{NewAccessKey, is_untouched};
 pub use credentials::credential::{
     FoundKey, KeyRing, SessionError, authenticate_key, find_key, open_claims, open_session,
     session_caller,
@@ -83,6 +81,3 @@ pub use state::read::Read;
 pub use state::starts;
 pub use sts::delegation::DelegationFault;
 pub use sts::second_factor::{MfaRefusal, SecondFactor, WithCode};
-
-#[doc(hidden)]
-pub use compat::*;

@@ -142,12 +142,6 @@ impl Node {
         self.replication.is_probing() || self.freshness.withholds_promise
     }
 
-    /// Whether a limit covers all requests at this node.
-    pub fn needs_freshness_to_serve(&self) -> bool {
-        self.enforced_lease_ms() < u64::MAX
-            || self.role == Role::Replica && self.bound_ms().is_some()
-    }
-
     /// Returns [`Self::staleness_ms`], or at a static replica the age that its limit applies to if
     /// that is greater.
     pub fn reported_staleness_ms(&self, now: Timestamp) -> u64 {

@@ -14,7 +14,6 @@
 pub mod bodies;
 pub mod client;
 pub mod codec;
-mod compat;
 pub mod json;
 pub mod limits;
 pub mod node_tls;

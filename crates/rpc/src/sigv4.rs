@@ -165,7 +165,6 @@ where
 
 /// The kind of a method, which decides its credentials and its rate limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Method {
     /// It takes only a node's certificate.
     OfNodes,
@@ -205,10 +204,8 @@ pub trait Credentials: Send + Sync + 'static {
         async { Err(Status::unauthenticated("this server accepts no API keys")) }
     }
 
-    /// Returns the kind of the method at `path`. The default knows the methods of release 0.3.0.
-    fn method(&self, path: &str) -> Method {
-        crate::compat::method(path)
-    }
+    /// Returns the kind of the method at `path`.
+    fn method(&self, path: &str) -> Method;
 
     /// Decides whether the method at `path` accepts the caller's API key. By default it does.
     ///

@@ -17,7 +17,6 @@ pub mod authn;
 pub mod authz;
 pub mod cluster;
 pub mod commands;
-mod compat;
 pub mod config;
 pub mod crypto;
 pub mod engine;
@@ -26,6 +25,4 @@ pub mod runtime;
 pub mod service;
 pub mod usage;
 
-#[doc(hidden)]
-pub use compat::*;
 pub use identity::FEATURE_LEVEL;

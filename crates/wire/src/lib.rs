@@ -20,7 +20,7 @@ pub mod transaction;
 
 /// Version 1 of the messages.
 #[expect(missing_docs, reason = "generated; see /proto/writ/v1")]
-#[expect(clippy::large_enum_variant, reason = "a box would change a released type")]
+#[expect(clippy::large_enum_variant, reason = "generated; a message is short-lived")]
 pub mod v1 {
     include!(concat!(env!("OUT_DIR"), "/writ.v1.rs"));
 }

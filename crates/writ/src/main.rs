@@ -367,7 +367,7 @@ async fn operate(command: cli::Command, offline: Option<Offline>) -> ExitCode {
     let mut output = cli::Output { out: &mut out, progress: &mut progress };
     let read = offline.as_ref().map(|offline| move |request| offline.read(request));
     let archive = read.as_ref().map(|read| read as cli::ArchiveReader<'_>);
-    exit_code(cli::run_with_archive(command, archive, &environment, &mut output).await)
+    exit_code(cli::run(command, archive, &environment, &mut output).await)
 }
 
 async fn plan(arguments: cli::PlanArguments) -> ExitCode {

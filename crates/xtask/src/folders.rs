@@ -2,7 +2,7 @@
 //!
 //! **Invariants.** Every source file is in a listed folder, and names only its own folder and
 //! earlier ones. So there is no cycle, and no struct can hand a later folder's parts to an earlier
-//! one. The hidden re-exports of released paths are not folders, so they are findings too.
+//! one.
 //! Under `api`, no protocol names another, and no file executes a command or writes a record.
 
 use crate::workspace::{Error, Workspace};
@@ -37,9 +37,6 @@ const ROUTERS: &[&str] = &["api/mod.rs", "api/http.rs", "api/unfit.rs"];
 const BYPASSES: &[&str] =
     &[".execute(", "::execute", ".root_key", ".begin(", "Audit::begin", "audit::call"];
 
-/// The files beside the folders.
-const ROOT_FILES: &[&str] = &["lib.rs", "compat.rs"];
-
 /// Examines every source file of `server`.
 ///
 /// # Errors
@@ -55,7 +52,7 @@ pub fn check(workspace: &Workspace) -> Result<Vec<String>, Error> {
 }
 
 fn faults(path: &str, text: &str) -> Vec<String> {
-    if ROOT_FILES.contains(&path) {
+    if path == "lib.rs" {
         return Vec::new();
     }
     let folder = path.split('/').next().unwrap_or_default();

@@ -282,14 +282,6 @@ impl Lookup {
         Ok(Self { attribute, start, end, max: max.ok_or_else(wrong)?, next })
     }
 
-    /// Whether a file may have events that are looked for: its name tells the minute of the newest.
-    pub fn may_be_in(&self, key: &str) -> bool {
-        let minute = key.rsplit('_').nth(1).and_then(|minute| minute.strip_suffix('Z'));
-        let newest = minute.and_then(|minute| Timestamp::parse_iso8601(&format!("{minute}59Z")));
-        let newest = newest.and_then(|newest| Value::from(newest.secs()).as_f64());
-        newest.is_none_or(|newest| self.start.is_none_or(|start| start <= newest))
-    }
-
     /// The event of a record, if it is one that is looked for.
     pub fn find(&self, record: &str) -> Option<Value> {
         let parsed: Value = serde_json::from_str(record).ok()?;

@@ -410,7 +410,6 @@ fn everything_else_has_awss_code() {
             Error::OnlyUsers,
             Error::NoExpiry { service: "X".to_owned() },
             Error::PolicyNotAttachable { arn: "X".to_owned() },
-            Error::MalformedMetadata,
             Error::UnusableSamlKey,
             Error::Mfa(MfaRefusal::TwoCodes),
             Error::Mfa(MfaRefusal::Device),
@@ -441,7 +440,6 @@ fn everything_else_has_awss_code() {
             InvalidUserType (400): Only IAM Users can change their own password.
             ValidationError (400): CredentialAgeDays is not supported for the service X.
             PolicyNotAttachable (400): Policy X can be attached only to the service-linked role of its service.
-            InvalidInput (400): Could not parse metadata
             InvalidInput (400): The private key must be an unencrypted RSA key of 2048 to 4096 bits in PEM format.
             InvalidAuthenticationCode (403): Authentication code for device is not valid.
             AccessDenied (403): MultiFactorAuthentication failed, unable to validate MFA code. Please verify your MFA serial number is valid and associated with this user.

@@ -118,7 +118,7 @@ impl Replica {
     fn apply(&mut self, transaction: &Transaction<()>) {
         let at = (transaction.dot, &transaction.deps);
         let slots = transaction.writes.iter().map(|write| (write, self.state.get(KEY)));
-        self.past.record(at, slots, |_, _, _, _| {});
+        self.past.record(at, slots, |_, one, other| one == other, |_| false, |_, _, _, _| {});
         self.state.apply(transaction).unwrap();
     }
 

@@ -6,8 +6,7 @@ use policy::Document;
 use wire::v1;
 
 use crate::{
-    Command, ConflictKind, EntityType, Error, Identity, NewVersion, Outcome, PolicyChange,
-    RequestContext,
+    Command, ConflictKind, EntityType, Error, Identity, NewVersion, Outcome, RequestContext,
     command::{
         build::{Change, parse},
         operands::Operand,
@@ -63,17 +62,6 @@ pub(super) struct Script {
     commands: Vec<Command>,
     /// Writes that come from outside the draft, which has no conflict inbox.
     writes: Vec<Write>,
-}
-
-impl From<PolicyChange> for Edit {
-    fn from(change: PolicyChange) -> Self {
-        match change {
-            PolicyChange::Version { policy, from, to } => Self::Version { policy, from, to },
-            PolicyChange::Group { group, attach, detach } => {
-                Self::Attachments { owner: Owner::Group(group.to_string()), attach, detach }
-            }
-        }
-    }
 }
 
 impl ConflictKind {

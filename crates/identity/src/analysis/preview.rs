@@ -135,8 +135,8 @@ impl Effect {
         if (before, old) == (after, new) {
             return Self::nothing();
         }
-        let gained = analyzer.principal_widenings_across([after, before], [new, old], max);
-        let mut lost = analyzer.principal_widenings_across([before, after], [old, new], max);
+        let gained = analyzer.principal_widenings([after, before], [new, old], max);
+        let mut lost = analyzer.principal_widenings([before, after], [old, new], max);
         // Beside a real loss, one that needs another policy is only noise.
         if lost.found.iter().any(|one| !one.needs_another_policy) {
             lost.found.retain(|one| !one.needs_another_policy);

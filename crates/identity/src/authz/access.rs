@@ -1,5 +1,5 @@
-//! Questions about access itself: who may do this, what may that principal do, and whose access
-//! would a change of policies change.
+//! Questions about access itself: which principals may do an action, and which actions a principal
+//! may do.
 //!
 //! **Invariants.** The engine that enforces decides each answer, as [`crate::check`] does; what is
 //! contested gives nobody access. A page looks at so many principals and no more.
@@ -8,16 +8,11 @@
 
 use std::collections::BTreeMap;
 
-use ::policy::{
-    Layer, MatchedStatement, Verdict,
-    analysis::{Analyzer, Difference, Rest},
-    evaluate, grants,
-};
+use ::policy::{MatchedStatement, evaluate, grants};
 use model::{AccountId, Arn, Credential, Timestamp, UniqueId, UniqueIdKind};
 
 use crate::{
     Accounts, Caller, EntityType, Error, Identity, Listing, Page, Principal,
-    analysis::{Effects, Preview, PrincipalEffect},
     authz::{
         check::{Asked, context_of, principal_of, resolve},
         effective::{layers, layers_with, over_grant_ends},
@@ -26,7 +21,6 @@ use crate::{
         profile::KeyGroups,
         question::{Ownership, Question},
     },
-    iam::policy::PolicyArn,
 };
 
 /// The most principals that one page looks at.
@@ -73,29 +67,6 @@ pub struct PrincipalAccess {
     pub services: Vec<(String, Vec<::policy::Grant>)>,
 }
 
-/// A change of policies that somebody thinks of.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum PolicyChange {
-    /// One version of a managed policy in place of another.
-    Version {
-        /// The policy.
-        policy: PolicyArn,
-        /// Before; the default version if it is absent.
-        from: Option<String>,
-        /// After.
-        to: NewVersion,
-    },
-    /// Other managed policies attached to a group.
-    Group {
-        /// The group.
-        group: Arn,
-        /// Policies it gets.
-        attach: Vec<PolicyArn>,
-        /// Policies it loses.
-        detach: Vec<PolicyArn>,
-    },
-}
-
 /// A version of a policy.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum NewVersion {
@@ -105,45 +76,9 @@ pub enum NewVersion {
     Text(String),
 }
 
-/// Whose access would change?
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct CompareAccess {
-    /// How.
-    pub change: PolicyChange,
-    /// Condition keys, as in [`WhoCan`].
-    pub context: Vec<(String, Vec<String>)>,
-    /// Which part of the principals that the change concerns.
-    pub page: Page,
-}
-
-/// A verdict that would change.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct AccessChange {
-    /// Whose.
-    pub principal: Arn,
-    /// On this action.
-    pub action: String,
-    /// And this resource.
-    pub resource: String,
-    /// As it is.
-    pub before: Verdict,
-    /// As it would be.
-    pub after: Verdict,
-}
-
 /// Lists an account's root, users and roles that may do an action on a resource, by unique id. A
 /// page may be empty and not the last.
 pub fn who_can(
-    identity: &Identity,
-    now: Timestamp,
-    account: AccountId,
-    question: &WhoCan,
-) -> Listing<Holder> {
-    who_can_with(identity, now, account, question, Ownership::Ignored)
-}
-
-/// [`who_can`], for a node that may apply the rules of resource ownership.
-pub fn who_can_with(
     identity: &Identity,
     now: Timestamp,
     account: AccountId,
@@ -242,38 +177,6 @@ pub(crate) fn sample_context(
     let node = NodeKeys { now, resource: "*", owner: caller.account };
     node.insert(&mut context, identity, KeyGroups::ALL);
     context
-}
-
-/// Lists the verdicts that a change of policies would change, by the principals' unique ids. It
-/// runs the search of [`Preview`] at once. An undecided principal appears as one that gains `*`.
-///
-/// # Errors
-/// [`Error::NoSuchEntity`] for a missing policy, version or group, and the fault of a document.
-pub fn compare_access(
-    identity: &Identity,
-    now: Timestamp,
-    account: AccountId,
-    CompareAccess { change, context, page }: &CompareAccess,
-) -> Result<Listing<AccessChange>, Error> {
-    let preview = Preview::read(identity, (account, now), &change.clone().into(), context, page)?;
-    let Effects { principals, next, .. } = preview.answer(&Analyzer::new(), EXAMPLES_MAX);
-    let mut items = Vec::new();
-    for PrincipalEffect { principal, effect } in principals {
-        let mut add = |action: &str, resource: &str, before, after| {
-            let (principal, action, resource) = (principal.clone(), action.into(), resource.into());
-            items.push(AccessChange { principal, action, resource, before, after });
-        };
-        for Difference { example, refusal, .. } in &effect.gained.found {
-            add(&example.action, &example.shown_resource, refusal.verdict, Verdict::Allow);
-        }
-        for Difference { example, refusal, .. } in &effect.lost.found {
-            add(&example.action, &example.shown_resource, Verdict::Allow, refusal.verdict);
-        }
-        if matches!(effect.gained.rest, Rest::Undecided(_)) {
-            add("*", "*", Verdict::ImplicitDeny { layer: Layer::Identity }, Verdict::Allow);
-        }
-    }
-    Ok(Listing { items, next })
 }
 
 pub(crate) fn caller_of(account: AccountId, principal: Principal) -> Caller {

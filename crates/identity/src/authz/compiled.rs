@@ -11,7 +11,7 @@ use std::{
     sync::{Arc, Weak},
 };
 
-use model::{AccountId, Timestamp, UniqueId};
+use model::Timestamp;
 use policy::{Compiled, Layers, Request, Verdict};
 
 use crate::{
@@ -42,9 +42,6 @@ pub struct Prepared {
     /// `None` if they rest on more than can be told: these then stand for nobody.
     rests_on: Option<Box<[Bucket]>>,
 }
-
-/// Whose policies are prepared.
-pub type PreparedOf = (AccountId, UniqueId);
 
 impl Prepared {
     /// Those of a principal as they are; of a root user that no policy limits there are none. What
@@ -79,11 +76,6 @@ impl Prepared {
         let edges = rests_on.as_deref().map_or(0, size_of_val);
         let bytes = size_of::<Self>() + own + documents_bytes + edges;
         Self { compiled, bytes, at: identity.changes().now(), ends, rests_on }
-    }
-
-    /// Whether they may stand for more than one question.
-    pub fn is_worth_keeping(&self) -> bool {
-        self.rests_on.is_some()
     }
 
     /// Whether the state's policies of its principal are still these. That they are not may be

@@ -21,8 +21,6 @@ use policy::{
     SourceLabel, Verdict, evaluate, evaluate_granted, needs_no_permission,
 };
 
-#[doc(hidden)]
-pub use self::caller::CallerArn as UserArn;
 use self::resource::{StoredTrust, resource_layer};
 pub use self::{caller::CallerArn, exclusion::Excluded};
 use crate::{

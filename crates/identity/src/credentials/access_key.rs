@@ -171,21 +171,6 @@ pub fn is_untouched(identity: &Identity, account: AccountId) -> bool {
         .all(|(key, _)| crate::starts::is_record(&key))
 }
 
-/// The first key of an account's root user: what `CreateAccount` writes to the data plane.
-///
-/// # Errors
-/// [`Error::NoDataKey`] when the ring has no current key.
-pub fn first_root_key(
-    account: AccountId,
-    entropy: &Entropy,
-    keys: &KeyRing,
-    now: Timestamp,
-) -> Result<(Vec<crdt::Write>, NewAccessKey), Error> {
-    let mut writes = Writes::new(account);
-    let key = write_root_key(&mut writes, Vec::new(), (now, entropy, keys))?;
-    Ok((writes.finish(), key))
-}
-
 /// Writes a root key that stores the encoded authority of its creator.
 pub(super) fn write_root_key(
     writes: &mut Writes,

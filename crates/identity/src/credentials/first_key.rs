@@ -32,8 +32,8 @@ pub fn is_unclaimed(identity: &Identity, account: AccountId) -> bool {
     has_doubted_key || is_untouched(identity, account)
 }
 
-/// Like [`first_root_key`](super::access_key::first_root_key), for the encoded authority of the
-/// caller that creates the account.
+/// Writes the first key of an account's root user, under the encoded authority of the caller that
+/// creates the account.
 ///
 /// # Errors
 /// When the authority is not valid, or the ring has no current key.

@@ -92,10 +92,8 @@ macro_rules! kinds {
 
         impl ConflictKind {
             /// Every kind. Add new ones at the end.
-            const KNOWN: [Self; [$($word),*].len()] = [$(Self::$name),*];
+            const ALL: [Self; [$($word),*].len()] = [$(Self::$name),*];
 
-            /// The kinds up to feature level 3. The length is part of the released type.
-            pub const ALL: [Self; 54] = *Self::KNOWN.first_chunk().expect("no kind is removed");
 
             /// The kind as people, metrics and programs see it.
             pub fn word(self) -> &'static str {
@@ -430,10 +428,6 @@ fn chosen(identity: &Identity, key: &Key, choice: Choice) -> Result<Option<Value
     }
 }
 
-// Names of release 0.1.0.
-#[doc(hidden)]
-pub use self::ResolutionOption as WayOut;
-
 /// Returns the actions that a caller needs to give a slot a value.
 pub(crate) fn actions(identity: &Identity, key: &Key, value: Option<&[u8]>) -> Option<Vec<String>> {
     Some(ways::way(identity, &Slot::of(key), value)?.actions())
@@ -472,8 +466,7 @@ mod tests {
 
     #[test]
     fn words_of_kinds_differ() {
-        let words: std::collections::BTreeSet<_> =
-            ConflictKind::KNOWN.map(ConflictKind::word).into();
-        assert_eq!(words.len(), ConflictKind::KNOWN.len());
+        let words: std::collections::BTreeSet<_> = ConflictKind::ALL.map(ConflictKind::word).into();
+        assert_eq!(words.len(), ConflictKind::ALL.len());
     }
 }

@@ -262,7 +262,7 @@ impl Doubts {
         let slots = slots.filter(|(write, _)| !says_nothing(&write.key));
         let Self { past, had, views, .. } = self;
         let (made_at, own) = ((*dot, deps), restated_in(writes));
-        past.record_restating(made_at, slots, is_same, own, |write, siblings, found, viewed| {
+        past.record(made_at, slots, is_same, own, |write, siblings, found, viewed| {
             let Write { key, value } = write;
             let is_crowded = !siblings.iter().all(|sibling| covers(deps, &sibling.dot));
             let overwritten = siblings.iter().filter(|sibling| covers(deps, &sibling.dot));

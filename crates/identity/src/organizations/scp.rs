@@ -586,11 +586,3 @@ pub(crate) fn edge_call(
     let call = if is_attached { Command::AttachGuardRail } else { Command::DetachGuardRail };
     Some(call(edge))
 }
-
-// Names of release 0.1.0.
-#[doc(hidden)]
-pub use self::{
-    CreateScp as CreateGuardRail, ListScpTargets as ListGuardRailTargets,
-    ListScps as ListGuardRails, OneScp as OneGuardRail, Scp as GuardRail, ScpEdge as GuardRailEdge,
-    ScpTarget as GuardRailTarget, UpdateScp as UpdateGuardRail,
-};

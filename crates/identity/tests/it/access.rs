@@ -4,10 +4,13 @@ use std::collections::BTreeSet;
 
 use expect_test::expect;
 use identity::{
-    CheckRequest, CompareAccess, NewVersion, Page, PolicyChange, WhoCan, check, compare_access,
-    what_can, who_can,
+    CheckRequest, EXAMPLES_MAX, NewVersion, Page, WhoCan,
+    analysis::{Edit, Owner, Preview, PrincipalEffect},
+    authz::question::Ownership,
+    check, what_can, who_can,
 };
 use model::Arn;
+use policy::analysis::{Analyzer, Difference, Rest};
 
 use crate::{
     history::{ACCOUNT, History},
@@ -54,7 +57,13 @@ fn who(history: &History, action: &str, max_items: usize) -> Vec<String> {
             absent_keys: Vec::new(),
             page: page.clone(),
         };
-        let listing = who_can(identity, history.now(), ACCOUNT.parse().unwrap(), &question);
+        let listing = who_can(
+            identity,
+            history.now(),
+            ACCOUNT.parse().unwrap(),
+            &question,
+            Ownership::Ignored,
+        );
         found.extend(listing.items.iter().map(|holder| holder.arn.to_string()));
         page.marker = listing.next;
         if page.marker.is_none() {
@@ -137,23 +146,25 @@ fn what_a_principal_can_comes_from_its_groups_too() {
     }
 }
 
-fn differences(history: &History, change: PolicyChange) -> String {
-    let question = CompareAccess { change, context: Vec::new(), page: Page::default() };
-    let identity = &history.replicas[0].identity;
-    let found = compare_access(identity, history.now(), ACCOUNT.parse().unwrap(), &question);
-    match found {
-        Ok(listing) => listing
-            .items
-            .iter()
-            .map(|one| {
-                format!(
-                    "{} {} {}: {:?} -> {:?}\n",
-                    one.principal, one.action, one.resource, one.before, one.after
-                )
-            })
-            .collect(),
-        Err(error) => format!("{error:?}\n"),
+fn differences(history: &History, edit: &Edit) -> String {
+    let (identity, at) = (&history.replicas[0].identity, (ACCOUNT.parse().unwrap(), history.now()));
+    let effects = match Preview::read(identity, at, edit, &[], &Page::default()) {
+        Ok(preview) => preview.answer(&Analyzer::new(), EXAMPLES_MAX),
+        Err(error) => return format!("{error:?}\n"),
+    };
+    let mut text = String::new();
+    for PrincipalEffect { principal, effect } in effects.principals {
+        assert!(!matches!(effect.gained.rest, Rest::Undecided(_)), "{principal}");
+        for Difference { example, refusal, .. } in &effect.gained.found {
+            let (action, resource) = (&example.action, &example.shown_resource);
+            text += &format!("{principal} {action} {resource}: {:?} -> Allow\n", refusal.verdict);
+        }
+        for Difference { example, refusal, .. } in &effect.lost.found {
+            let (action, resource) = (&example.action, &example.shown_resource);
+            text += &format!("{principal} {action} {resource}: Allow -> {:?}\n", refusal.verdict);
+        }
     }
+    text
 }
 
 #[test]
@@ -161,13 +172,13 @@ fn a_change_of_policies_is_told_by_whose_verdicts_it_changes_and_changes_nothing
     let mut history = account();
     history.run("root CreatePolicyVersion P allow:s3:Put*");
     let policy = || POLICY.parse().unwrap();
-    let version = |from: Option<&str>, to: NewVersion| PolicyChange::Version {
+    let version = |from: Option<&str>, to: NewVersion| Edit::Version {
         policy: policy(),
         from: from.map(str::to_owned),
         to,
     };
-    let group = |attach: &[&str], detach: &[&str]| PolicyChange::Group {
-        group: Arn::iam(ACCOUNT, "group/readers"),
+    let group = |attach: &[&str], detach: &[&str]| Edit::Attachments {
+        owner: Owner::Group("readers".to_owned()),
         attach: attach.iter().map(|arn| arn.parse().unwrap()).collect(),
         detach: detach.iter().map(|arn| arn.parse().unwrap()).collect(),
     };
@@ -186,7 +197,7 @@ fn a_change_of_policies_is_told_by_whose_verdicts_it_changes_and_changes_nothing
         ("detach", group(&[], &[POLICY])),
         ("one for the other", group(&[wide], &[POLICY])),
     ] {
-        text += &format!("{what}\n{}", differences(&history, change));
+        text += &format!("{what}\n{}", differences(&history, &change));
     }
     expect![[r#"
         v1 to v2

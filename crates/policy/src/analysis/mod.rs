@@ -198,19 +198,8 @@ impl Analyzer {
 
     /// Lists the ways in which a principal can gain access when its layers change: the requests
     /// that `new` allows and `old` does not, and those that only `old` refuses when a trust or
-    /// resource policy names the principal.
+    /// resource policy names the principal. `requests` are as in [`Self::differences_across`].
     pub fn principal_widenings(
-        &self,
-        new: &Layers,
-        old: &Layers,
-        requests: &Requests,
-        max: usize,
-    ) -> Differences {
-        self.principal_widenings_across([new, old], [requests; 2], max)
-    }
-
-    /// [`Self::principal_widenings`], with the requests of [`Self::differences_across`].
-    pub fn principal_widenings_across(
         &self,
         [new, old]: [&Layers; 2],
         requests: [&Requests; 2],

@@ -9,8 +9,8 @@ use model::{Secret, Timestamp};
 use rpc::{
     MESSAGE_BYTES_MAX,
     sigv4::{
-        AuthenticatedBy, Credentials, SIGNED_AWAITED_MAX, SIGNED_BODY_TIMEOUT, Signed, Signer,
-        VerifyLayer,
+        AuthenticatedBy, Credentials, Method, SIGNED_AWAITED_MAX, SIGNED_BODY_TIMEOUT, Signed,
+        Signer, VerifyLayer,
     },
     tls::{ANY_NODE, CONNECTION_CALLS_MAX},
     v1::{
@@ -51,6 +51,12 @@ pub(crate) struct OneKey;
 
 impl Credentials for OneKey {
     type Caller = String;
+
+    fn method(&self, path: &str) -> Method {
+        let of_clients = ["/writ.v1.Cluster/", "/writ.v1.Reads/"];
+        let is_of_clients = of_clients.iter().any(|service| path.starts_with(service));
+        if is_of_clients { Method::SignedCall } else { Method::OfNodes }
+    }
 
     async fn authenticate(&self, request: &SignedRequest) -> Result<String, Status> {
         let key = request.signing_key(&secret());

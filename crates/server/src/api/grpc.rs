@@ -11,7 +11,6 @@ mod authorization;
 mod backup;
 mod certificates;
 mod changes;
-mod compat;
 mod compliance;
 mod console;
 mod credentials;
@@ -42,14 +41,11 @@ use rpc::{peer::fingerprint, sigv4::AuthenticatedBy};
 use tonic::{Code, Request, Response, Status};
 use tracing::Instrument as _;
 
-#[doc(hidden)]
-pub use self::compat::{Clusters, ReadCalls};
 pub use self::{
     authorization::Authorizations,
     join::Joins,
     listener::{ADDRESS_CONNECTIONS_MAX, CONNECTIONS_MAX, incoming, of_somebody},
     peer::Peers,
-    streams::{AccessQuestions, ConflictInbox, Propagations},
 };
 use super::edge::observation::Observation;
 pub use crate::service::call::Guard;

@@ -13,7 +13,3 @@ pub(crate) mod operations;
 pub mod ops;
 pub(crate) mod scim;
 pub(crate) mod unfit;
-
-// Paths of release 0.1.0.
-#[doc(hidden)]
-pub use crate::service::dispatch::*;

@@ -55,10 +55,8 @@ use self::{
     trail::{Names, Trail},
     writer::{Message, Writer},
 };
-#[doc(hidden)]
-pub use crate::config::{AuditFlags, AuditSettings};
 use crate::{
-    config::Config,
+    config::{AuditSettings, Config},
     engine::data_dir::{DataDirError, LocalNode, io_error},
     observability::metrics::Metrics,
     runtime::{

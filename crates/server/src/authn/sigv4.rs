@@ -13,12 +13,9 @@ mod bearer;
 pub mod day_keys;
 mod replica;
 
-use std::{
-    net::IpAddr,
-    sync::{
-        Arc,
-        atomic::{AtomicU64, Ordering},
-    },
+use std::sync::{
+    Arc,
+    atomic::{AtomicU64, Ordering},
 };
 
 use aws_api::{
@@ -31,18 +28,18 @@ use node::Node;
 use quick_cache::{Weighter, sync::Cache};
 use sha2::{Digest as _, Sha256};
 use thiserror::Error;
-use tonic::Status;
 
 use self::{bearer::ApiKeyCache, replica::ReplicaKeys};
-#[doc(hidden)]
-pub use crate::usage::region::{REGION_BYTES_MAX, is_region};
 use crate::{
     authn::rate_limits::RateLimits,
     cluster::Cluster,
     config::Role,
     engine::handle::{NoAnswer, Stopping},
     runtime::{clock, opaque::Opaque},
-    usage::key_uses::KeyUses,
+    usage::{
+        key_uses::KeyUses,
+        region::{REGION_BYTES_MAX, is_region},
+    },
 };
 
 /// The most signing keys that a node caches. A session's key counts as several.
@@ -287,49 +284,6 @@ fn report(
     let is_due = reported_ms.load(Ordering::Relaxed).abs_diff(now.ms()) >= REPORT_EVERY_MS;
     if is_due && queue.offer(used()) {
         reported_ms.store(now.ms(), Ordering::Relaxed);
-    }
-}
-
-impl rpc::sigv4::Credentials for Authenticator {
-    type Caller = (Caller, String);
-
-    fn admit_address(&self, address: IpAddr) -> Result<(), Status> {
-        Ok(self.rate_limits.admit_address(address)?)
-    }
-
-    fn admit_call(&self, (caller, _): &Self::Caller) -> Result<(), Status> {
-        Ok(self.rate_limits.admit_call(caller)?)
-    }
-
-    async fn authenticate_bearer(&self, key: &str) -> Result<Self::Caller, Status> {
-        match Self::authenticate_bearer(self, key).await {
-            Ok(caller) => Ok((caller, String::new())),
-            Err(Unauthenticated::NoAnswer(error)) => Err(Status::unavailable(error.to_string())),
-            Err(error) => Err(Status::unauthenticated(error.to_string())),
-        }
-    }
-
-    /// The caller, and the region that it signed for.
-    async fn authenticate(&self, request: &SignedRequest) -> Result<Self::Caller, Status> {
-        match Self::authenticate(self, request).await {
-            Ok(caller) => Ok((caller, request.scope().region.to_owned())),
-            Err(error @ (Unauthenticated::NoWriter(_) | Unauthenticated::NoAnswer(_))) => {
-                Err(Status::unavailable(error.to_string()))
-            }
-            Err(error @ Unauthenticated::Region) => {
-                Err(Status::invalid_argument(error.to_string()))
-            }
-            Err(error @ Unauthenticated::Service(_)) => {
-                Err(Status::failed_precondition(error.to_string()))
-            }
-            // Not which of the two is wrong.
-            Err(Unauthenticated::InvalidKey | Unauthenticated::Signature(_)) => {
-                Err(Status::unauthenticated("the access key or the signature is not valid"))
-            }
-            Err(error @ (Unauthenticated::Expired | Unauthenticated::InvalidApiKey)) => {
-                Err(Status::unauthenticated(error.to_string()))
-            }
-        }
     }
 }
 

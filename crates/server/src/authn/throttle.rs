@@ -118,10 +118,6 @@ impl Throttle {
     }
 }
 
-// Names of release 0.1.0.
-#[doc(hidden)]
-pub use self::Throttle as Attempts;
-
 #[cfg(test)]
 mod tests {
     use model::{Entropy, UniqueIdKind};

@@ -8,7 +8,7 @@ use std::sync::{
     atomic::{AtomicU64, Ordering},
 };
 
-use identity::{Accounts, Caller, Identity, PolicySetInterner, Prepared, Profile, ProfileCache};
+use identity::{Accounts, Identity, PolicySetInterner, Profile, ProfileCache};
 use policy::{Document, DocumentKind, ParseError};
 use prometheus_client::metrics::counter::Counter;
 use quick_cache::{Weighter, sync::Cache};
@@ -126,12 +126,6 @@ impl PolicyCache {
             Document::parse(text, DocumentKind::Resource).map(Arc::new)
         })
     }
-
-    // A method of release 0.1.0.
-    #[doc(hidden)]
-    pub fn of(&self, identity: &Identity, caller: &Caller) -> Option<Arc<Prepared>> {
-        Prepared::new(identity, caller).map(Arc::new)
-    }
 }
 
 impl ProfileCache for PolicyCache {
@@ -144,10 +138,6 @@ impl ProfileCache for PolicyCache {
         Self::profile(self, identity, accounts, name)
     }
 }
-
-// Names of release 0.1.0.
-#[doc(hidden)]
-pub use self::PolicyCache as PreparedPolicies;
 
 #[cfg(test)]
 mod tests {

@@ -59,10 +59,6 @@ pub enum BootstrapError {
     /// The source of the key-encryption key.
     #[error(transparent)]
     Kek(#[from] SourceError),
-    /// Release 0.1.0 returned this in place of `Kek`.
-    #[doc(hidden)]
-    #[error("cannot read the key-encryption key from `{0}`: {1}")]
-    KekFile(String, std::io::Error),
     /// An empty directory, and nothing said of what it shall be.
     #[error(
         "`{0}` is empty: start a new cluster with `init`, join one with `join` and a token, \

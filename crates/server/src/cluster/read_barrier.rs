@@ -156,10 +156,6 @@ where
     }
 }
 
-// Names of release 0.1.0.
-#[doc(hidden)]
-pub use self::ReadBarrier as LastAsked;
-
 #[cfg(test)]
 mod tests {
     use std::cell::RefCell;

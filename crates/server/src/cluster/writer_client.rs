@@ -222,10 +222,6 @@ pub(super) fn reason(status: &Status) -> String {
     if message.is_empty() { status.code().to_string() } else { message.to_owned() }
 }
 
-// Names of release 0.1.0.
-#[doc(hidden)]
-pub use self::WriterClient as Writers;
-
 #[cfg(test)]
 mod tests {
     use super::*;

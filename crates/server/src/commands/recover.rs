@@ -92,8 +92,8 @@ pub async fn run(
 ) -> Result<String, RecoverError> {
     let Arguments { data_dir, output, common } = arguments;
     let home = LocalNode::load(data_dir)?.ok_or_else(|| RecoverError::Nothing(data_dir.clone()))?;
-    let (cli_common::Known { cluster_id, removed, durable }, revoking_key) =
-        cli_common::Known::with_revoking_key(common, environment).await?;
+    let cli_common::Known { cluster_id, removed, durable, revoking_session_key: revoking_key } =
+        cli_common::known(common, environment).await?;
     if cluster_id != home.cluster_id {
         let (found, asked) = (home.cluster_id, cluster_id);
         return Err(RecoverError::OtherCluster { found, asked });

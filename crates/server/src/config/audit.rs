@@ -79,24 +79,4 @@ impl AuditSettings {
         let every = [self.file_every_s, self.digest_every_s, self.keep_days];
         every.iter().all(|every| *every >= EVERY_S_MIN)
     }
-
-    /// Returns the numeric settings as release 0.1.0 described them.
-    #[doc(hidden)]
-    pub fn documented(&self) -> [(&'static str, &'static str, u64); 4] {
-        let Self { enabled: _, file_every_s, digest_every_s, keep_days, bytes_max } = *self;
-        [
-            (
-                "Records are in a file after so many seconds. WRIT_AUDIT_FILE_EVERY_S",
-                "file_every_s",
-                file_every_s,
-            ),
-            (
-                "Files are signed so often. WRIT_AUDIT_DIGEST_EVERY_S",
-                "digest_every_s",
-                digest_every_s,
-            ),
-            ("Keep files so many days, WRIT_AUDIT_KEEP_DAYS", "keep_days", keep_days),
-            ("but no more than so many bytes. WRIT_AUDIT_BYTES_MAX", "bytes_max", bytes_max),
-        ]
-    }
 }

@@ -366,10 +366,6 @@ pub fn write(directory: &Path, name: &str, bytes: &[u8]) -> Result<(), DataDirEr
     whole_file::replace(&path, &temporary, 0o600, bytes).map_err(io_error("write", &path))
 }
 
-// Names of release 0.1.0.
-#[doc(hidden)]
-pub use self::{DataDirError as HomeError, LocalNode as Home};
-
 #[cfg(test)]
 mod tests {
     use std::os::unix::fs::PermissionsExt as _;

@@ -321,10 +321,6 @@ fn copy(
     Ok(writer)
 }
 
-// Names of release 0.1.0.
-#[doc(hidden)]
-pub use self::Preloaded as Ahead;
-
 #[cfg(test)]
 mod tests {
     use super::*;

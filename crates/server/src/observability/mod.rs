@@ -5,6 +5,5 @@ pub(crate) mod conventions;
 mod exporter;
 pub mod metrics;
 pub(crate) mod recent_log;
-mod released_targets;
 pub mod telemetry;
 pub(crate) mod traces;

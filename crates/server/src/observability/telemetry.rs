@@ -102,7 +102,7 @@ where
 }
 
 fn parse_filter(log: &Log) -> Result<EnvFilter, TelemetryError> {
-    EnvFilter::try_new(super::released_targets::translate(&log.filter))
+    EnvFilter::try_new(&log.filter)
         .map_err(|error| TelemetryError::Filter(log.filter.clone(), error))
 }
 

@@ -54,7 +54,7 @@ pub(crate) async fn who_can(
 fn holders(node: &Node, ctx: &Ctx<'_>, question: &WhoCan, ownership: Ownership) -> Holders {
     let (identity, account) = (node.identity(), ctx.caller.account);
     let ownership = checker::ownership(node, ownership);
-    let all = identity::who_can_with(identity, ctx.now, account, question, ownership);
+    let all = identity::who_can(identity, ctx.now, account, question, ownership);
     let ends =
         identity::access_ends(identity, (account, ctx.now), (question, ownership), &all.items);
     (all, ends)

@@ -72,10 +72,6 @@ fn is_new(kept: &CredentialReport, now: Timestamp) -> bool {
     now.ms().abs_diff(kept.made.ms()) < KEPT_MS
 }
 
-// Names of release 0.1.0.
-#[doc(hidden)]
-pub use self::ReportCache as Reports;
-
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -137,10 +137,6 @@ where
     Ok(())
 }
 
-// Names of release 0.1.0.
-#[doc(hidden)]
-pub use self::{UsageQueue as Notes, record as write_down};
-
 #[cfg(test)]
 mod tests {
     use std::future::ready;

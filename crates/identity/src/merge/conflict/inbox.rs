@@ -79,7 +79,7 @@ impl Inbox {
 
     /// How many are open, by kind.
     pub(crate) fn count(&self) -> BTreeMap<ConflictKind, u64> {
-        let mut counts = ConflictKind::KNOWN.map(|kind| (kind, 0)).into_iter().collect();
+        let mut counts = ConflictKind::ALL.map(|kind| (kind, 0)).into_iter().collect();
         for (_, kind) in self.open.values() {
             let count: &mut u64 = BTreeMap::entry(&mut counts, *kind).or_default();
             *count += 1;

@@ -92,7 +92,7 @@ pub(super) fn paths(store: &Store, action: &str, resource: &str) -> Vec<(String,
         absent_keys: Vec::new(),
         page: Page::default(),
     };
-    let mut holders = who_can(identity, store.now, account, &question).items;
+    let mut holders = who_can(identity, store.now, account, &question, Ownership::Ignored).items;
     let asked = (Ownership::Ignored, &mut holders);
     let mut reach = Reach::start(identity, (account, store.now), &question, asked).unwrap();
     reach.account.open(identity, &doors::openings());

@@ -115,7 +115,7 @@ impl GatewaysHttp {
         let question = WhoCan { action, resource, context, absent_keys, page };
         let ownership = self.checks.ownership();
         let read = |node: &Node| {
-            identity::who_can_with(node.identity(), clock::wall(), account, &question, ownership)
+            identity::who_can(node.identity(), clock::wall(), account, &question, ownership)
         };
         let listing = self.checks.read(requester, LIST_PRINCIPALS, read).await?.value;
         let marked = |Holder { arn, unique_id, statements: _ }| {

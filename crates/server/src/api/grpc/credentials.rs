@@ -20,6 +20,7 @@ use crate::{
         request::context,
     },
     audit::record::{Action, Actor},
+    authn::sigv4::Unauthenticated,
     service::{
         call::WRIT,
         operations::{OPERATIONS, Serve},
@@ -52,19 +53,41 @@ impl Credentials for Callers {
     }
 
     fn admit_address(&self, address: IpAddr) -> Result<(), Status> {
-        self.authenticator.admit_address(address)
+        Ok(self.authenticator.rate_limits.admit_address(address)?)
     }
 
-    fn admit_call(&self, caller: &Self::Caller) -> Result<(), Status> {
-        self.authenticator.admit_call(caller)
+    fn admit_call(&self, (caller, _): &Self::Caller) -> Result<(), Status> {
+        Ok(self.authenticator.rate_limits.admit_call(caller)?)
     }
 
     async fn authenticate(&self, request: &SignedRequest) -> Result<Self::Caller, Status> {
-        Credentials::authenticate(&*self.authenticator, request).await
+        match self.authenticator.authenticate(request).await {
+            Ok(caller) => Ok((caller, request.scope().region.to_owned())),
+            Err(error @ (Unauthenticated::NoWriter(_) | Unauthenticated::NoAnswer(_))) => {
+                Err(Status::unavailable(error.to_string()))
+            }
+            Err(error @ Unauthenticated::Region) => {
+                Err(Status::invalid_argument(error.to_string()))
+            }
+            Err(error @ Unauthenticated::Service(_)) => {
+                Err(Status::failed_precondition(error.to_string()))
+            }
+            // The caller must not learn which of the two is wrong.
+            Err(Unauthenticated::InvalidKey | Unauthenticated::Signature(_)) => {
+                Err(Status::unauthenticated("the access key or the signature is not valid"))
+            }
+            Err(error @ (Unauthenticated::Expired | Unauthenticated::InvalidApiKey)) => {
+                Err(Status::unauthenticated(error.to_string()))
+            }
+        }
     }
 
     async fn authenticate_bearer(&self, key: &str) -> Result<Self::Caller, Status> {
-        Credentials::authenticate_bearer(&*self.authenticator, key).await
+        match self.authenticator.authenticate_bearer(key).await {
+            Ok(caller) => Ok((caller, String::new())),
+            Err(Unauthenticated::NoAnswer(error)) => Err(Status::unavailable(error.to_string())),
+            Err(error) => Err(Status::unauthenticated(error.to_string())),
+        }
     }
 
     async fn refused(&self, head: &Request<()>, status: &Status) {

@@ -13,7 +13,7 @@ use tonic::Status;
 const EVENTS_MAX: usize = 16;
 
 /// A stream that a task fills. Dropping the stream cancels the task.
-pub struct Events<T> {
+pub(super) struct Events<T> {
     events: mpsc::Receiver<Result<T, Status>>,
     _reporter: JoinSet<()>,
 }

@@ -23,7 +23,7 @@ use tonic::{
 };
 
 use super::{
-    AccessQuestions, Authorizations, ConflictInbox, Joins, Peers, Propagations,
+    Authorizations, Joins, Peers,
     backup::Backups,
     compliance::ComplianceCalls,
     console::ConsoleCalls,
@@ -31,6 +31,7 @@ use super::{
     listener,
     operations::Operations,
     sequencer::SequencerCalls,
+    streams::ClientStreams,
     unfit::{self, UnlessStalled},
 };
 use crate::{
@@ -125,8 +126,8 @@ pub(crate) async fn serve(
         .add_service(for_clients!(super::plans::server(own(), checks.clone())))
         .add_service(for_clients!(AuthorizationServer::new(Authorizations::new(own(), checks))))
         .add_service(known(ExtAuthz { guard: own(), proxies }))
-        .add_service(for_clients!(AccessServer::new(AccessQuestions::new(own()))))
-        .add_service(for_clients!(PropagationServer::new(Propagations::new(own()))))
+        .add_service(for_clients!(AccessServer::new(ClientStreams { guard: own() })))
+        .add_service(for_clients!(PropagationServer::new(ClientStreams { guard: own() })))
         .add_service(for_clients!(BackupServer::new(Backups { guard: own(), source: backups })))
         .add_service(known(super::audit_trail::server(own(), lookups, peer.settings.clone())))
         .add_service(known(MemberServer::new(membership)))
@@ -134,7 +135,7 @@ pub(crate) async fn serve(
         .add_service(known(SequencerServer::new(SequencerCalls { guard: own(), aws })))
         .add_service(known(PeerServer::new(peer)))
         .add_service(known(ComplianceServer::new(compliance)))
-        .add_service(for_clients!(ConflictsServer::new(ConflictInbox::new(own()))))
+        .add_service(for_clients!(ConflictsServer::new(ClientStreams { guard: own() })))
         .add_service(known(DownloadsServer::new(console.clone())))
         .add_service(known(ConsoleServer::new(console)));
     let open =

@@ -5,16 +5,15 @@
 
 use std::sync::Arc;
 
-use identity::authz::question::Ownership;
 use rpc::v1::{
     access_server::Access, conflicts_server::Conflicts, propagation_server::Propagation,
 };
 use tonic::{Request, Status};
 use wire::v1::{self, conflict_event::Event as ConflictEvent, wait_event::Event as WaitEvent};
 
-use super::{Guard, Reply, compat::released, events::Events, serve};
+use super::{Guard, Reply, events::Events, serve};
 use crate::service::{
-    access::{compare, findings, questions},
+    access::findings,
     conflicts::{Watch, Watched, messages as conflicts},
     waits,
 };
@@ -22,13 +21,12 @@ use crate::service::{
 /// The most findings in one reply, which keeps it below the clients' size limit.
 const FINDINGS_PER_REPLY_MAX: usize = 100;
 
-released! { |this, call, request| AccessQuestions(guard: Arc<Guard>): Access {
-    who_can: WhoCan(WhoCanRequest) -> WhoCanReply =
-        questions::who_can(call, request, Ownership::Ignored);
-    what_can: WhatCan(WhatCanRequest) -> WhatCanReply = questions::what_can(call, request);
-    compare_access: CompareAccess(CompareAccessRequest) -> CompareAccessReply =
-        compare::differences(call, request);
+pub(super) struct ClientStreams {
+    pub(super) guard: Arc<Guard>,
 }
+
+#[tonic::async_trait]
+impl Access for ClientStreams {
     type ListFindingsStream = Events<v1::ListFindingsReply>;
 
     async fn list_findings(
@@ -42,14 +40,8 @@ released! { |this, call, request| AccessQuestions(guard: Arc<Guard>): Access {
     }
 }
 
-released! { |this, call, request| ConflictInbox(guard: Arc<Guard>): Conflicts {
-    list_conflicts: ListConflicts(ListConflictsRequest) -> ListConflictsReply =
-        conflicts::list(call, request);
-    show_conflict: ShowConflict(ShowConflictRequest) -> ShowConflictReply =
-        conflicts::show(call, request);
-    resolve_conflict: ResolveConflict(ResolveConflictRequest) -> ResolveConflictReply =
-        conflicts::resolve(call, request);
-}
+#[tonic::async_trait]
+impl Conflicts for ClientStreams {
     type WatchConflictsStream = Events<v1::ConflictEvent>;
 
     async fn watch_conflicts(
@@ -63,10 +55,8 @@ released! { |this, call, request| ConflictInbox(guard: Arc<Guard>): Conflicts {
     }
 }
 
-released! { |this, call, request| Propagations(guard: Arc<Guard>): Propagation {
-    compare_tokens: CompareTokens(CompareTokensRequest) -> CompareTokensReply =
-        waits::compare(call, request);
-}
+#[tonic::async_trait]
+impl Propagation for ClientStreams {
     type WaitForPropagationStream = Events<v1::WaitEvent>;
 
     async fn wait_for_propagation(

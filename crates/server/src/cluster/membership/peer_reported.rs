@@ -57,7 +57,3 @@ pub async fn ask(cluster: &Cluster) -> Result<(), Stopping> {
     cluster.peer_reported.set(vouched);
     Ok(())
 }
-
-// Names of release 0.1.0.
-#[doc(hidden)]
-pub use self::PeerReported as Vouched;

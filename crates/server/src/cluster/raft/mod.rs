@@ -33,10 +33,6 @@ mod service;
 mod timing;
 mod types;
 
-// Names of release 0.1.0.
-#[doc(hidden)]
-pub use self::RaftRole as Part;
-
 #[cfg(test)]
 mod tests;
 
