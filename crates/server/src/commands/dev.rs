@@ -105,6 +105,18 @@ impl ClusterArguments {
         self.lag.is_some() || self.route.is_some()
     }
 
+    /// Returns the settings that all nodes share. No node starts with invalid ones.
+    fn settings(&self) -> Config {
+        let flags = Flags { config: self.config.clone(), ..child::inherited_flags() };
+        Config::load(flags).unwrap_or_default()
+    }
+
+    /// Returns true if the settings ask a node to stop once it has lacked a change for long.
+    fn limits_staleness(&self) -> bool {
+        let Config { checks, profile, .. } = self.settings();
+        checks.lease_ms > 0 || checks.max_staleness_ms > 0 || profile.chooses_for_outages()
+    }
+
     /// Checks the files that the flags name, and returns those to import.
     async fn check_files(&self) -> Result<Vec<Dump>, DevError> {
         let mut dumps = Vec::new();

@@ -38,7 +38,7 @@ impl Default for ProfileSettings {
     fn default() -> Self {
         let v1::Profile { lease_ms, services, regions, .. } = cli_common::default_profile();
         Self {
-            name: ProfileName::Compatible,
+            name: ProfileName::Production,
             lease_ms,
             deadline: Deadline::Replicas,
             static_for: StaticFor::from_ms(0),
@@ -82,6 +82,12 @@ impl ProfileSettings {
     /// Returns the production profile, if the settings choose it.
     pub(crate) fn production(&self) -> Option<v1::Profile> {
         (self.name == ProfileName::Production).then(|| self.message())
+    }
+
+    /// Whether the settings choose the lease, the deadline or the limit for static replicas.
+    pub(crate) fn chooses_for_outages(&self) -> bool {
+        let terms = |it: &Self| (it.lease_ms, it.deadline, it.static_for);
+        terms(self) != terms(&Self::default())
     }
 
     pub(super) fn overlay(&mut self, flags: &ProfileFlags) {

@@ -113,6 +113,8 @@ pub(super) fn spawn(
     if place.role == Role::Writer {
         let kek: PathBuf = layout.kek_file();
         command.arg("--kek-file").arg(kek);
+    } else if layout.has_static_replicas {
+        command.arg("--checks-static");
     }
     match layout.places().first().filter(|first| *first != place) {
         // A member needs the address too, because `--base-port` may have moved every node.
@@ -123,6 +125,9 @@ pub(super) fn spawn(
         }
         None => {
             command.arg("--init");
+            if layout.permits_static && !layout.has_joined(place) {
+                command.arg("--profile-static-for=unlimited");
+            }
         }
     }
     if let Some(token) = token {

@@ -55,6 +55,10 @@ pub(super) struct Layout {
     reserved: BTreeMap<(u32, u16), (TcpSocket, u16)>,
     /// The configuration file of all nodes.
     pub(super) config: Option<PathBuf>,
+    /// Whether a new cluster permits static replicas, which a later start with a lag needs.
+    pub(super) permits_static: bool,
+    /// Whether the replicas are static, so that a lag shows stale answers and ends no lease.
+    pub(super) has_static_replicas: bool,
 }
 
 impl Layout {
@@ -73,6 +77,9 @@ impl Layout {
             has_endpoint: arguments.cluster.has_endpoint(),
             reserved: BTreeMap::new(),
             config,
+            permits_static: !arguments.cluster.settings().profile.chooses_for_outages(),
+            has_static_replicas: arguments.cluster.lag.is_some()
+                && !arguments.cluster.limits_staleness(),
         };
         let (writers, replicas) = match layout.read_json(SHAPE_FILE)? {
             None => (nodes.unwrap_or(3), replicas.unwrap_or(1)),

@@ -26,7 +26,6 @@ use super::{
     stale::{Kind, Report},
     supervisor::Supervisor,
 };
-use crate::config::{Config, Flags};
 
 /// The lag of a change that an unseen client may be polling for.
 const DEFAULT_LAG: Duration = Duration::from_secs(5);
@@ -93,7 +92,7 @@ pub fn run(mut arguments: Arguments) -> LocalBoxFuture<'static, Result<u8, Error
     Box::pin(async move {
         let mut signals = Signals::catch().map_err(DevError::Process)?;
         let cluster = &mut arguments.cluster;
-        cluster.has_endless_lag = cluster.lag.is_none() && !limits_staleness(cluster);
+        cluster.has_endless_lag = cluster.lag.is_none() && !cluster.limits_staleness();
         cluster.lag.get_or_insert(DEFAULT_LAG);
         if !arguments.all_routes {
             return run_once(&arguments, &mut signals).await;
@@ -113,13 +112,6 @@ pub fn run(mut arguments: Arguments) -> LocalBoxFuture<'static, Result<u8, Error
         }
         Ok(statuses.into_iter().find(|status| *status != 0).unwrap_or_default())
     })
-}
-
-/// Returns true if a node would refuse to answer once it has lacked a change for long.
-fn limits_staleness(cluster: &ClusterArguments) -> bool {
-    let flags = Flags { config: cluster.config.clone(), ..super::child::inherited_flags() };
-    Config::load(flags)
-        .is_ok_and(|config| config.checks.lease_ms > 0 || config.checks.max_staleness_ms > 0)
 }
 
 async fn run_once(arguments: &Arguments, signals: &mut Signals) -> Result<u8, Error> {
