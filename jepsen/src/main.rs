@@ -31,8 +31,8 @@ use clap::{Args, Parser, value_parser};
 
 use crate::{
     checkers::Validity,
-    run::{Plan, TradeOff},
-    scenarios::{PROFILE, SCENARIOS, Scenario},
+    run::{Freshness, Plan, TradeOff},
+    scenarios::{SCENARIOS, Scenario},
 };
 
 /// Tests a real Writ cluster under injected faults.
@@ -86,7 +86,7 @@ struct RunArgs {
     /// Test the checkers `work` and `removals`: their workloads avoid the races that they look for
     #[arg(long)]
     control: bool,
-    /// Replace the scenario's leases by the production profile with this choice for outages
+    /// Replace the scenario's leases by the profile's, with this choice for outages
     #[arg(long)]
     trade_off: Option<TradeOff>,
 }
@@ -161,7 +161,7 @@ async fn run_scenarios(arguments: &RunArgs) -> Result<ExitCode> {
             seed,
             namespaces,
             faults: scenario.faults().collect(),
-            freshness: arguments.trade_off.map_or(scenario.freshness, |_| PROFILE),
+            freshness: arguments.trade_off.map_or(scenario.freshness, |_| Freshness::DEFAULT),
             has_grants,
             has_feed,
             has_work: scenario.has_work,
@@ -185,8 +185,7 @@ async fn run_scenarios(arguments: &RunArgs) -> Result<ExitCode> {
 
 async fn check_trade_off(arguments: &RunArgs, binary: &Path) -> Result<()> {
     let flag = match arguments.trade_off {
-        None => return Ok(()),
-        Some(TradeOff::Default) => "--profile-name",
+        None | Some(TradeOff::Default) => return Ok(()),
         Some(TradeOff::Deadline) => "--profile-deadline",
         Some(TradeOff::Static) => {
             ensure!(arguments.nodes > 4, "a static and a leased replica need --nodes 5 or more");

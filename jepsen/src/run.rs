@@ -63,7 +63,7 @@ pub(crate) struct Plan {
     pub(crate) trade_off: Option<TradeOff>,
 }
 
-/// An operator's choice between fresh answers and available ones, under the production profile.
+/// An operator's choice between fresh answers and available ones.
 #[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize, clap::ValueEnum)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum TradeOff {
@@ -76,25 +76,28 @@ pub(crate) enum TradeOff {
 }
 
 /// The setting that stops a cut-off replica from answering.
-#[derive(Clone, Copy, Default, Serialize, Deserialize)]
+#[derive(Clone, Copy, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Freshness {
-    #[default]
-    Unbounded,
     LeaseMs(u32),
     MaxStalenessMs(u32),
-    /// The cluster has the production profile, which gives every replica this lease.
+    /// The profile gives every replica this lease.
     ProfileLeaseMs(u32),
 }
 
 impl Freshness {
-    pub(crate) fn limit_ms(self) -> Option<u64> {
-        match self {
-            Self::Unbounded => None,
-            Self::LeaseMs(ms) | Self::MaxStalenessMs(ms) | Self::ProfileLeaseMs(ms) => {
-                Some(ms.into())
-            }
-        }
+    /// The lease of a cluster without any setting.
+    pub(crate) const DEFAULT: Self = Self::ProfileLeaseMs(5000);
+
+    pub(crate) fn limit_ms(self) -> u64 {
+        let (Self::LeaseMs(ms) | Self::MaxStalenessMs(ms) | Self::ProfileLeaseMs(ms)) = self;
+        ms.into()
+    }
+}
+
+impl Default for Freshness {
+    fn default() -> Self {
+        Self::DEFAULT
     }
 }
 
@@ -125,7 +128,7 @@ impl Plan {
     /// The time for which a node may serve without enough writers, if a fault can outlast it.
     pub(crate) fn limit_ms(&self, host: Host) -> Option<u64> {
         let is_bound = !self.is_writer(host) || self.trade_off == Some(TradeOff::Deadline);
-        self.freshness.limit_ms().filter(|_| is_bound && !self.is_static(host))
+        (is_bound && !self.is_static(host)).then(|| self.freshness.limit_ms())
     }
 }
 

@@ -20,7 +20,6 @@ pub(crate) struct Scenario {
 }
 
 const LEASES: Freshness = Freshness::LeaseMs(3000);
-pub(crate) const PROFILE: Freshness = Freshness::ProfileLeaseMs(5000);
 
 pub(crate) const SCENARIOS: &[Scenario] = &[
     Scenario::new("steady", "No faults", &[]),
@@ -117,7 +116,7 @@ pub(crate) const SCENARIOS: &[Scenario] = &[
         ],
     ),
     Scenario::new("rolling-restart", "SIGTERM and restart for each node in turn", &[&[Restart]]),
-    Scenario::new("leases", "A replica with a serving lease is cut off", &[&[IsolateReplica]])
+    Scenario::new("leases", "A replica with a short lease is cut off", &[&[IsolateReplica]])
         .with(LEASES),
     Scenario::new("staleness", "A replica with a staleness limit is cut off", &[&[IsolateReplica]])
         .with(Freshness::MaxStalenessMs(3000)),
@@ -125,26 +124,18 @@ pub(crate) const SCENARIOS: &[Scenario] = &[
         "leader",
         "The Raft leader is killed, paused or cut off",
         &[&[KillLeader], &[PauseLeader], &[DropLeader]],
-    )
-    .with(PROFILE),
+    ),
     Scenario::new(
         "majority",
         "Most or all writers are down for longer than a lease, and a replica restarts",
         &[&[KillMajority], &[KillWriters, RestartReplica]],
-    )
-    .with(PROFILE),
+    ),
     Scenario::new(
         "removed-writer",
         "A writer is cut off, alone or with a replica, is removed, and keeps running",
         &[&[DropLeader, RemoveLiveWriter], &[DropRegion, RemoveLiveWriter]],
-    )
-    .with(PROFILE),
-    Scenario::new(
-        "operator",
-        "Rotate, back up, move, replace, evict and stop all, with the production profile",
-        OPERATOR,
-    )
-    .with(PROFILE),
+    ),
+    Scenario::new("operator", "Rotate, back up, move, replace, evict and stop all", OPERATOR),
     Scenario::new(
         "archive",
         "Every disk is destroyed, and the cluster is restored from its archive in SeaweedFS",
@@ -160,17 +151,20 @@ pub(crate) const SCENARIOS: &[Scenario] = &[
             &[RevokeSessions, BucketOutage, LoseAllDisks],
         ],
     ),
-    Scenario::new("mixed", "Every fault but operator steps, some overlapping, with leases", MIXED)
-        .with(LEASES)
-        .with_work()
-        .with_removals()
-        .with_models(),
+    Scenario::new(
+        "mixed",
+        "Every fault but operator steps, some overlapping, with short leases",
+        MIXED,
+    )
+    .with(LEASES)
+    .with_work()
+    .with_removals()
+    .with_models(),
 ];
 
 /// `--all` leaves it out, because it only combines two other scenarios.
 const LONG: Scenario =
     Scenario::new("long", "All workloads, faults and operator steps", &ALL_STEPS)
-        .with(PROFILE)
         .with_work()
         .with_removals()
         .with_models();
@@ -264,7 +258,7 @@ impl Scenario {
         summary: &'static str,
         steps: &'static [&'static [Fault]],
     ) -> Self {
-        let freshness = Freshness::Unbounded;
+        let freshness = Freshness::DEFAULT;
         Self {
             name,
             summary,

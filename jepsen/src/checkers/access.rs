@@ -95,7 +95,7 @@ pub(super) fn offboarding<'h>(history: &'h History, verdict: &mut Verdict<'h>) {
 /// A node without the writers that it needs refuses in time, and never understates its age.
 pub(super) fn freshness<'h>(history: &'h History, verdict: &mut Verdict<'h>) {
     let plan = &history.plan;
-    let limit_ms = plan.freshness.limit_ms().unwrap_or_default();
+    let limit_ms = plan.freshness.limit_ms();
     let late = format!("a node answered more than {limit_ms} ms after it lost its writers");
     let is_judged = |op: &&Op| {
         (op.f.is_write() || matches!(op.f, Check | Read | Obtain | Use | UseSession | Probe))

@@ -83,7 +83,6 @@ pub(crate) fn check(history: &History) -> Vec<(&'static Checker, Verdict<'_>)> {
         "convergence" | "recovery" | "coverage" => true,
         "archive" => history.plan.has_archive(),
         _ if history.plan.has_archive() => false,
-        "freshness" => history.plan.freshness.limit_ms().is_some(),
         "readiness" => !history.readiness.is_empty(),
         "progress" => history.plan.faults.contains(&Fault::NarrowWriter),
         "grants" => history.plan.has_grants,

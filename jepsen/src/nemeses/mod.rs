@@ -233,7 +233,7 @@ impl<'a> Nemesis<'a> {
     /// Holds the faults until the rule leaves no doubt about any node, and then asks each.
     async fn outlast_limit(&self, injected: Instant) {
         let run = self.run;
-        let Some(limit_ms) = run.plan.freshness.limit_ms() else { return };
+        let limit_ms = run.plan.freshness.limit_ms();
         sleep_until(injected + Duration::from_millis(limit_ms + FRESHNESS_GRACE_MS)).await;
         let since_recovery = self.ask(|faults, now| {
             let last = faults.windows.iter().rfind(|window| window.healed != NEVER);

@@ -220,11 +220,9 @@ impl Chart<'_> {
             }
         };
         let lines: Vec<_> = plan.hosts().map(|host| (format!("n{host}"), line(host))).collect();
-        let limit = |_: &[Op]| plan.freshness.limit_ms().map(height);
+        let limit = |_: &[Op]| Some(height(plan.freshness.limit_ms()));
         let mut series = colored(&lines);
-        if plan.freshness.limit_ms().is_some() {
-            series.push(("lease or limit", "invalid limit", &limit));
-        }
+        series.push(("lease or limit", "invalid limit", &limit));
         self.plot("Staleness in answered checks", labels, &series)
     }
 

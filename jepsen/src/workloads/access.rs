@@ -9,7 +9,7 @@ use crate::{
     client::{Failure, Reply, Request, sigv4::AccessKey},
     cluster::ACCOUNT,
     history::{Function, Host, name},
-    run::{Freshness, Run},
+    run::Run,
     system::retry,
 };
 
@@ -124,9 +124,7 @@ impl Workloads<'_> {
         if self.run.plan.has_standing_checks {
             let api_key = self.create_api_key().await?;
             self.prepare_standing(&api_key).await?;
-            if let Freshness::ProfileLeaseMs(_) = self.run.plan.freshness {
-                self.api_key = Some(api_key);
-            }
+            self.api_key = Some(api_key);
         }
         self.run.converge().await?;
         let probe = self.run.cluster.send(1, &http_check("absent")).await?;
@@ -234,8 +232,8 @@ impl Workloads<'_> {
         Ok(())
     }
 
-    /// A limited replica needs a writer to verify a signature, so it would refuse signed checks
-    /// during a cut even without a lease. It verifies an API key by itself.
+    /// A replica needs a writer to verify a signature, so it would refuse signed checks during a
+    /// cut even within its lease. It verifies an API key by itself.
     async fn create_api_key(&self) -> Result<String> {
         let (user, document) = (("UserName", "application"), policy("Allow", "writ:*"));
         Call::add(user.1).send(self.run, 1).await?;

@@ -76,7 +76,7 @@ pub(crate) struct Workloads<'a> {
     stopped: watch::Sender<bool>,
     /// Whether the binary serves `/v1/check` and `/v1/wait`. Release 0.1.0 does not.
     has_check_api: bool,
-    /// Authenticates checks under the production profile.
+    /// Authenticates checks.
     api_key: Option<String>,
     standing: Option<Call>,
     last_added: RefCell<String>,
