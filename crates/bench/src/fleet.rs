@@ -49,9 +49,6 @@ pub(crate) struct Options {
     /// `fleet` runs its replicas in this process, without disks.
     #[arg(long)]
     light: bool,
-    /// `fleet` sets the production profile, so that every replica renews a lease.
-    #[arg(long)]
-    leased: bool,
     /// `fleet` ends by replacing 100 light replicas in a minute, and compares the writes' p99.
     #[arg(long, requires = "light")]
     churn: bool,
@@ -136,9 +133,6 @@ async fn measure(
     options: &Options,
     row: Duration,
 ) -> Result<(Vec<Cost>, Option<Churn>), Error> {
-    if options.leased {
-        cluster.operate(&["profile", "set", "production"]).await?;
-    }
     let lights = options.light.then(|| Lights::start(cluster.ca_pem.clone())).transpose()?;
     let mut fleet = Fleet { real: Vec::new(), light: VecDeque::new(), lights };
     let mut aws = Aws::connect(cluster.first(), &cluster.key).await?;

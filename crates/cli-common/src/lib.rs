@@ -33,4 +33,4 @@ pub use environment::Environment;
 pub use exit::{Error, Exit};
 pub use known::{Known, known};
 pub use options::{Admin, Common};
-pub use profile::{Deadline, StaticFor, default_profile};
+pub use profile::{Deadline, StaticFor};

@@ -1,15 +1,9 @@
-//! The production profile's terms, which `writ profile set` and a node's settings share.
+//! The profile's terms that `writ profile set` and a node's settings share.
 
 use std::{fmt, str::FromStr};
 
 use clap::ValueEnum;
 use serde::{Deserialize, Serialize};
-use wire::v1::Profile;
-
-/// Returns the production profile's default terms. The lease is half of a default wait's timeout.
-pub fn default_profile() -> Profile {
-    Profile { lease_ms: 5000, regions: vec!["us-east-1".to_owned()], ..Profile::default() }
-}
 
 /// The nodes that stop serving when they are cut off.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ValueEnum)]
@@ -28,12 +22,12 @@ pub enum Deadline {
 pub struct StaticFor(u64);
 
 impl StaticFor {
-    /// Reads [`Profile::static_ms`].
+    /// Reads [`wire::v1::Profile::static_ms`].
     pub fn from_ms(static_ms: u64) -> Self {
         Self(static_ms)
     }
 
-    /// Returns the value of [`Profile::static_ms`].
+    /// Returns the value of [`wire::v1::Profile::static_ms`].
     pub fn ms(self) -> u64 {
         self.0
     }

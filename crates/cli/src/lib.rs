@@ -56,9 +56,7 @@ use std::{io::Write, pin::Pin};
 
 pub use check_token::CheckTokenArguments;
 pub use cli_common::{Admin, Common, Environment, Error, Exit};
-use cli_common::{
-    Credentials, default_profile, exit, node, options, session, text_file, toml_file,
-};
+use cli_common::{Credentials, exit, node, options, session, text_file, toml_file};
 pub use command::Command;
 pub use export::ArchiveReader;
 pub use import::Dump;

@@ -1,8 +1,8 @@
-//! `writ profile`: shows and switches the cluster's profile.
+//! `writ profile`: shows and changes the cluster's profile.
 
 use std::time::Duration;
 
-use clap::{Args, Subcommand, ValueEnum};
+use clap::{Args, Subcommand};
 use cli_common::{Deadline, StaticFor};
 use model::AccountId;
 use rpc::v1::{cluster_client::ClusterClient, membership_client::MembershipClient};
@@ -13,7 +13,7 @@ use crate::{
     Admin, Environment, Exit, Output,
     admin::{self, Caller},
     arguments::parse_account,
-    default_profile, duration,
+    duration,
     exit::Error,
     options::Format,
     session::{CALL_WITHIN, request},
@@ -30,11 +30,12 @@ pub enum Command {
         #[command(flatten)]
         admin: Admin,
     },
-    /// Switch the profile. Omitted options keep their values. Exits with 3 if a member has not
+    /// Change the profile. Omitted options keep their values. Exits with 3 if a member has not
     /// applied it yet. Requires writ:SetClusterProfile and writ:GetClusterStatus.
     Set {
-        /// The profile.
-        name: Name,
+        /// The profile's name, `production`. It may be omitted.
+        #[arg(value_parser = parse_name)]
+        name: Option<String>,
         #[command(flatten)]
         terms: Terms,
         /// The output format.
@@ -45,15 +46,14 @@ pub enum Command {
     },
 }
 
-#[derive(Clone, Copy, Debug, ValueEnum)]
-pub enum Name {
-    /// Each node's own settings apply.
-    Compatible,
-    /// Leases, limited replicas and strict verdicts apply at every node.
-    Production,
+fn parse_name(name: &str) -> Result<String, &'static str> {
+    (name == "production").then(|| name.to_owned()).ok_or(
+        "every cluster has the profile `production`; for replicas that serve without a writer, \
+         use --static-for and `checks.static`",
+    )
 }
 
-#[derive(Clone, Debug, Default, PartialEq, Args)]
+#[derive(Clone, Debug, Args)]
 pub struct Terms {
     /// The time after which a cut-off node stops serving. It is 5s at first.
     #[arg(long, value_parser = duration::parse)]
@@ -85,46 +85,30 @@ pub(crate) async fn run(
     let caller = admin::caller(admin, environment, None).await?;
     let mut cluster = ClusterClient::new(caller.clone());
     let status = cluster.get_status(request(v1::GetStatusRequest {})).await;
-    let v1::GetStatusReply { profile: current, nodes, .. } =
-        status.map_err(Error::Refused)?.into_inner();
+    let current = status.map_err(Error::Refused)?.into_inner().profile;
     match command {
         Command::Show { output: format, .. } => {
-            let (text, json) = describe(current.as_ref());
+            let why =
+                "the cluster has no profile yet: upgrade every node, or run `writ profile set`";
+            let lacking = || Error::Refused(tonic::Status::failed_precondition(why));
+            let (text, json) = describe(&current.ok_or_else(lacking)?);
             output.show(format, text, || json).map(|()| Exit::Ok)
         }
-        Command::Set { name: Name::Compatible, terms, .. } if terms != Terms::default() => {
-            Err(Error::Usage("only the profile `production` takes options".to_owned()))
-        }
-        Command::Set { name: Name::Compatible, output: format, .. } => {
-            set(caller, None, format, output).await
-        }
-        Command::Set { name: Name::Production, terms, output: format, .. } => {
-            let profile = terms.over(current.unwrap_or_else(default_profile));
-            // A writer of an earlier release would ignore these terms, and report success.
-            if (profile.deadline_for_all || profile.static_ms > 0) && has_older_member(&nodes) {
-                let why = "upgrade every node before you set --deadline all or --static-for";
-                return Err(Error::Refused(tonic::Status::failed_precondition(why)));
-            }
-            set(caller, Some(profile), format, output).await
+        Command::Set { terms, output: format, .. } => {
+            let profile = terms.over(current.unwrap_or_else(wire::default_profile));
+            set(caller, profile, format, output).await
         }
     }
 }
 
-fn has_older_member(nodes: &[v1::NodeStatus]) -> bool {
-    /// The feature level that has a deadline for all nodes, and static replicas.
-    const LEVEL: u32 = 4;
-    let mut entries = nodes.iter().filter_map(|node| node.entry.as_ref());
-    entries.any(|it| it.state() != v1::NodeState::Removed && it.feature_level < LEVEL)
-}
-
 async fn set(
     caller: Caller,
-    profile: Option<Profile>,
+    profile: Profile,
     format: Format,
     output: &mut Output<'_>,
 ) -> Result<Exit, Error> {
-    let (text, mut json) = describe(profile.as_ref());
-    let mut message = request(v1::SetProfile { profile });
+    let (text, mut json) = describe(&profile);
+    let mut message = request(v1::SetProfile { profile: Some(profile) });
     message.set_timeout(3 * CALL_WITHIN);
     let reply = MembershipClient::new(caller).set_cluster_profile(message).await;
     let pending = reply.map_err(Error::Refused)?.into_inner().pending;
@@ -154,13 +138,9 @@ impl Terms {
 }
 
 /// Returns the profile as text and as JSON.
-fn describe(profile: Option<&Profile>) -> (String, Value) {
-    let Some(Profile {
-        lease_ms, services, regions, accounts, deadline_for_all, static_ms, ..
-    }) = profile
-    else {
-        return ("profile: compatible\n".to_owned(), json!({ "name": "compatible" }));
-    };
+fn describe(profile: &Profile) -> (String, Value) {
+    let Profile { lease_ms, services, regions, accounts, deadline_for_all, static_ms, .. } =
+        profile;
     let accounts: Vec<String> = accounts.iter().map(|id| format!("{id:012}")).collect();
     let list = |items: &[String], none: &str| {
         if items.is_empty() { none.to_owned() } else { items.join(",") }

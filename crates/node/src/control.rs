@@ -166,6 +166,7 @@ impl ControlState {
             Some(C::ClaimNames(claim)) => self.claim_names(claim),
             Some(C::SetLease(lease)) => self.set_lease(lease),
             Some(C::SetProfile(set)) => self.set_profile(set.profile.as_ref()),
+            Some(C::AdoptProfile(profile)) => self.adopt_profile(profile),
             Some(C::NoteStopped(note)) => self.note_stopped(NodeId(note.node)),
             Some(C::Prune(prune)) => self.prune(prune),
             Some(C::AdvanceBarrier(advance)) => self.advance_barrier(advance),

@@ -28,7 +28,7 @@ const UNPROVEN_MS: u64 = u64::MAX - 1;
 pub struct FreshnessLimits {
     /// The greatest age of the freshness proof with which the node answers checks.
     pub max_staleness_ms: u64,
-    /// The duration of a read replica's serving lease. Writers ignore it.
+    /// A read replica's serving lease, if it is shorter than the profile's. Writers ignore it.
     pub lease_ms: u64,
 }
 
@@ -58,7 +58,7 @@ pub enum Stale {
     /// The replica has not renewed its lease of this duration.
     #[error(
         "this replica has no serving lease: it has not caught up with the writers in the last \
-         {0} ms (checks.lease_ms)"
+         {0} ms (the profile's lease, or checks.lease_ms)"
     )]
     NoLease(u64),
     /// The node has not renewed its lease of this duration, which needs a majority.
@@ -157,9 +157,8 @@ impl Node {
 
     /// Whether this static replica answers although the profile's lease would have ended.
     pub fn serves_last_state(&self, now: Timestamp) -> bool {
-        let lease_ms = self.control.profile().map_or(u64::MAX, |profile| profile.lease_ms);
         self.static_limit_ms().is_some()
-            && self.level_age_ms(now) >= lease_ms
+            && self.level_age_ms(now) >= self.control.lease_ms()
             && self.check_freshness(now).is_ok()
     }
 

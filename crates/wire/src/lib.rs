@@ -13,6 +13,7 @@
 #![cfg_attr(not(test), deny(clippy::indexing_slicing, clippy::string_slice))]
 
 mod call;
+mod profile;
 pub mod repair;
 mod secret;
 pub mod snapshot;
@@ -26,4 +27,5 @@ pub mod v1 {
 }
 
 pub use call::{Call, Calls};
+pub use profile::{DEFAULT_LEASE_MS, default_profile};
 pub use prost::Message;

@@ -60,7 +60,7 @@ impl From<&ServerError> for Failure {
     fn from(error: &ServerError) -> Self {
         use {BootstrapError as Bootstrap, DataDirError as Dir};
 
-        if matches!(error, ServerError::Descriptors(_)) {
+        if matches!(error, ServerError::Descriptors(_) | ServerError::Profile(_)) {
             return Self::Settings;
         }
         let ServerError::Bootstrap(error) = error else { return Self::Passing };

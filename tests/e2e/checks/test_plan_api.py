@@ -10,7 +10,7 @@ from google.protobuf.json_format import MessageToDict
 from support import cuts
 from support.check_clients import Grpc, Http, make_api_key, make_user, policy, signed
 from support.clients import Json
-from support.cluster import Credentials, eventually, token_of
+from support.cluster import Credentials, token_of
 
 GUIDE = Path(__file__).parents[3] / "docs/integrate/plans.md"
 OTHER = "210987654321"
@@ -229,13 +229,10 @@ def test_the_command_prints_the_kind_the_sql_and_the_parameters(cluster, api, ad
         assert done.returncode != 0 and cause in done.stderr and not done.stdout
 
 
-def test_the_production_profile_applies_ownership_to_a_named_principal(own_cluster):
+def test_a_plan_applies_ownership_to_a_named_principal(own_cluster):
     iam = own_cluster.iam(1)
     api = Http(own_cluster.endpoint(1), make_api_key(iam, "application")[0])
     fields = {"principal": make_user(iam, "ada", RED)[0]}
     foreign = {"resource": f"arn:aws:shop::{OTHER}:order/{{id}}"}
-    assert plan(api, **fields, **foreign)["tree"] == RED_TREE
-    done = own_cluster.writ("profile", "set", "production", "--endpoint", own_cluster.grpc(1))
-    assert done.returncode == 0, done.stderr
-    eventually(lambda: plan(api, **fields, **foreign)["kind"] == "none", 30, "the profile applies")
+    assert plan(api, **fields, **foreign)["kind"] == "none"
     assert plan(api, **fields)["tree"] == RED_TREE

@@ -162,7 +162,7 @@ def site(tmp_path_factory):
     worker = f"arn:aws:iam::{ACCOUNT}:role/worker"
     flags += ["--gateways-visitors", f'[{{role="{worker}", services=["kubernetes"]}}]']
     flags += ["--gateways-services", '[{name="site", user_header="x-user"}]']
-    with open_site(tmp_path_factory.mktemp("site"), *flags, "--checks-resource-ownership") as site:
+    with open_site(tmp_path_factory.mktemp("site"), *flags) as site:
         site.auditor = site.user("auditor", allow("writ:*"))
         site.users = [site.user(name, allow("sts:*")) for name in USERS]
         site.iam.create_open_id_connect_provider(Url=ISSUER.url, ClientIDList=["user", "role"])

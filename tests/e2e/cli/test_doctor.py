@@ -27,12 +27,7 @@ def faults(cluster) -> set[tuple]:
 def test_a_healthy_cluster_passes(cluster, tmp_path):
     assert cluster.writ("backup", "create", tmp_path / "backup").returncode == 0
     undelivered = {("audit", "warning", None)}
-    warnings = undelivered | {("profile", "warning", None)}
-    eventually(lambda: faults(cluster) == warnings, NOTICE_SECONDS, "only the two warnings")
-    assert cluster.metric(1, "writ_profile_missing") == 1
-    assert cluster.writ("profile", "set", "production").returncode == 0
     eventually(lambda: faults(cluster) == undelivered, NOTICE_SECONDS, "only that warning")
-    assert cluster.metric(1, "writ_profile_missing") == 0
     assert [cluster.metric(n, "writ_writers_heard") for n in cluster.numbers()] == [3, 3, 3, 0]
     table = cluster.writ("doctor").stdout
     assert "MiB free" in table

@@ -232,7 +232,7 @@ def test_operation_of_the_cluster(writ, cluster):
     token = writ("token create", "--for", "2d")["token"]
     assert len(writ.lists("token list", "tokens")) == 1
     assert writ("token revoke", token)["status"] == "revoked"
-    assert writ("profile set", "compatible") == writ("profile show") | {"pending": []}
+    assert writ("profile set", "--lease=6s") == writ("profile show") | {"pending": []}
     assert writ("secret", kek_of(cluster), "--append")["key_id"]
     for key in ["kek", "data", "session", "ca"]:
         writ(f"keys rotate {key}", *(["--delay", "1h", "--no-wait"] if key == "ca" else []))

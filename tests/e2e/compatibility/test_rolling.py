@@ -86,7 +86,7 @@ def test_a_rolling_upgrade_under_load_loses_nothing(collector, cluster, monkeypa
             # Both versions accept a session from the release, and one from this build.
             later = Client(cluster)
             assert later.sign_in("ada").status_code == 303
-            assert browser.names_at_all_nodes() == later.names_at_all_nodes() == {"ada"}
+            assert browser.names_at_all_writers() == later.names_at_all_nodes() == {"ada"}
         elif number != cluster.numbers()[-1]:
             assert Client(cluster).sign_in("ada").status_code == 503
             assert cluster.metric(number, LIFETIME) > 365 * 86_400

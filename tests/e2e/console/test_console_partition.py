@@ -2,7 +2,7 @@
 
 import pytest
 from playwright.sync_api import expect
-from support.cluster import eventually
+from support.cluster import WRITER_NUMBERS, eventually
 from support.console_pages import (
     MARKUP,
     allow,
@@ -32,7 +32,7 @@ def cluster(tmp_path_factory, relays):
 def test_the_next_page_shows_a_change_at_any_node(cluster, relays):
     client = signed_in(cluster, "ada")
     relays.delay = 0.2
-    for node in cluster.numbers():
+    for node in WRITER_NUMBERS:
         created = client.post("groups/new", GroupName=f"group{node}")
         assert client.copy(node).get(created.headers["location"]).status_code == 200
     relays.delay = 0

@@ -9,7 +9,7 @@ import requests
 from playwright.sync_api import expect
 from support.calls import new_user_key
 from support.check_clients import signed
-from support.cluster import eventually
+from support.cluster import WRITER_NUMBERS, eventually
 from support.console_pages import allow, fill_in, inspect, policy, press, row, signed_in
 from support.cuts import cut, heal
 from support.past_events import event, plant
@@ -20,7 +20,7 @@ QUARTER = {"from": "2021-01-01", "to": "2021-03-31"}
 BUSY_DAY = {"from": "2022-01-01", "to": "2022-01-01"}
 FORMULA = '=HYPERLINK("a";"b"),é'
 KEEP_DAYS = 9
-REPLICA = 4
+OTHER_WRITER = 3
 
 
 @pytest.fixture(scope="module")
@@ -184,8 +184,8 @@ def test_an_auditor_hands_over_a_quarter(site, auditor, quarter):
     press(auditor, "Next page", "link")
     expect(row(auditor, "CreateUser")).to_have_count(10)
     inspect(auditor, "evidence/audit")
-    # nginx sends one of these to each node, including the read replica.
-    for _ in site.cluster.numbers():
+    # nginx sends one of these to each writer.
+    for _ in WRITER_NUMBERS:
         *rows, last = table(download(auditor, "Download .csv"))
         assert [it["event_id"] for it in rows] == [it["eventID"] for it in quarter]
         assert [it["node"] for it in rows] == list("1234" * 15)
@@ -209,7 +209,7 @@ def test_a_bad_range_is_refused(client):
         ({"from": "2021-01-02", "hours": "1"}, "not both"),
     ]:
         for path in ("audit", "audit/events.csv"):
-            reply = client.copy(REPLICA).get(path, **query)
+            reply = client.copy(OTHER_WRITER).get(path, **query)
             assert (reply.status_code, message in alert(reply)) == (400, True)
 
 
@@ -261,7 +261,7 @@ def test_a_report_needs_the_permission_for_grants(site, iam):
     assert "Grants unknown" in find(client.get("report", q="bob"), "//tbody")
 
 
-@pytest.mark.parametrize(("node", "lost"), [(1, "permission"), (REPLICA, "session")])
+@pytest.mark.parametrize(("node", "lost"), [(1, "permission"), (OTHER_WRITER, "session")])
 def test_a_revocation_ends_a_download(site, iam, busy_day, node, lost):
     client = new_auditor(site.cluster, lost).copy(node)
     reply = client.send("GET", "audit/events.json", params=BUSY_DAY, stream=True)

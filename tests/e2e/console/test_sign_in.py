@@ -5,7 +5,7 @@ import time
 
 import pytest
 from botocore.exceptions import ClientError
-from support.cluster import START_SECONDS, Credentials, eventually
+from support.cluster import WRITER_NUMBERS, Credentials
 from support.code_flow_idp import CodeFlowProvider
 from support.saml_idp import IdentityProvider
 from support.sign_in import (
@@ -23,7 +23,6 @@ from support.totp import Device
 from support.trail import all_records
 
 LIMIT = 10
-REPLICA = 4
 
 
 @pytest.fixture(scope="module")
@@ -70,11 +69,11 @@ def test_failures_at_all_nodes_lock_a_user_until_a_reset(cluster):
 @pytest.mark.parametrize("way", ["signout", "everywhere", "change", "reset", "delete"])
 def test_a_revocation_ends_sessions_at_every_node(cluster, way):
     add_user(cluster, way)
-    own, other = Client(cluster, 2), Client(cluster, REPLICA)
+    own, other = Client(cluster, 2), Client(cluster, 3)
     for client in (own, other):
         client.sign_in(way)
     copied, iam = own.copy(1), cluster.iam(2)
-    assert copied.names_at_all_nodes() == {way}
+    assert copied.names_at_all_writers() == {way}
     new = {"password": NEW_PASSWORD, "confirm": NEW_PASSWORD}
     {
         "signout": lambda: own.post("signout"),
@@ -84,8 +83,8 @@ def test_a_revocation_ends_sessions_at_every_node(cluster, way):
         "delete": lambda: iam.delete_login_profile(UserName=way),
     }[way]()
     cluster.iam(2, prefix="~all").tag_user(UserName=way, Tags=[{"Key": "a", "Value": "b"}])
-    assert copied.names_at_all_nodes() == {None}
-    assert other.names_at_all_nodes() == {way if way == "signout" else None}
+    assert copied.names_at_all_writers() == {None}
+    assert other.names_at_all_writers() == {way if way == "signout" else None}
     assert own.name() == (way if way == "change" else None)
     own.sign_in(way)
     assert own.name() == (None if way in ("reset", "delete") else way)
@@ -120,23 +119,23 @@ def test_a_cookie_is_no_sts_token_and_next_stays_in_the_console(cluster):
 def test_a_switched_session_ends_with_its_role(cluster):
     add_user(cluster, "s")
     add_role(cluster, "ops", {"AWS": cluster.account_id}, "sts:AssumeRole")
-    client, account = Client(cluster, REPLICA), cluster.account_id
+    client, account = Client(cluster, 3), cluster.account_id
     client.sign_in("s")
     assert "sts:AssumeRole" in alert(client.post("switch-role", account=account, roleName="no"))
     client.post("switch-role", account=account, roleName="ops")
     switched = client.copy(1)
-    assert switched.names_at_all_nodes() == {"ops/s_"}
+    assert switched.names_at_all_writers() == {"ops/s_"}
     client.post("switch-back")
     cluster.iam(1, prefix="~all").delete_role(RoleName="ops")
     assert client.name() == "s"
-    for node in cluster.numbers():
+    for node in WRITER_NUMBERS:
         ended = switched.copy(node)
         assert find(ended.get("users"), "//h1") == "Your role session has ended"
         assert ended.name() == "s"
     # The sign-in behind the switch returns only while it is valid itself.
     client.post("signout")
     cluster.wait()
-    assert switched.names_at_all_nodes() == {None}
+    assert switched.names_at_all_writers() == {None}
 
 
 @pytest.mark.parametrize("algorithm", ["ES256", "EdDSA", "RS256"])
@@ -264,9 +263,9 @@ def test_a_saml_response_works_once_and_its_session_ends_with_the_provider(clust
     assert "already used" in alert(sue.send("POST", path, data=form))
     sue.send("POST", path, data=issue("sue"))
     sue.copy(1).post("signout", everywhere="true")
-    assert (sue.name(), sam.names_at_all_nodes()) == (None, {"saml/sam"})
+    assert (sue.name(), sam.names_at_all_writers()) == (None, {"saml/sam"})
     cluster.iam(1, prefix="~all").delete_saml_provider(SAMLProviderArn=provider)
-    assert sam.names_at_all_nodes() == {None}
+    assert sam.names_at_all_writers() == {None}
 
 
 def test_an_openid_connect_callback_works_once_in_its_own_browser(cluster, tmp_path, request):
@@ -294,7 +293,7 @@ def test_an_openid_connect_callback_works_once_in_its_own_browser(cluster, tmp_p
         assert not client.get(callback).ok
     idp.claims, replay = {}, client.copy(1)
     client.get(callback)
-    assert client.names_at_all_nodes() == {"oidc/olga"}
+    assert client.names_at_all_writers() == {"oidc/olga"}
     assert "already used" in alert(replay.get(callback))
 
 
@@ -323,19 +322,6 @@ def test_attempts_are_audited_without_secrets(cluster):
     report = cluster.iam(2).get_credential_report()["Content"].decode()
     [row] = [line.split(",") for line in report.splitlines() if line.startswith("aud,")]
     assert time.strptime(row[4][:10], "%Y-%m-%d")
-
-
-def test_a_replica_uses_another_writer_and_reports_when_none_is_left(cluster):
-    """Runs last, because it stops the writers."""
-    add_user(cluster, "rex")
-    client = Client(cluster, REPLICA)
-    client.sign_in("rex")
-    assert client.names_at_all_nodes() == {"rex"}
-    cluster.kill(1)
-    eventually(lambda: client.get("mfa").status_code == 200, START_SECONDS)
-    cluster.kill(2)
-    cluster.kill(3)
-    assert "cannot reach one" in alert(client.get("mfa"))
 
 
 def add_passkey(cluster, sign_in, algorithm="ES256"):

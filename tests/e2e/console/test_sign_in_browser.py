@@ -11,7 +11,7 @@ from support.saml_idp import IdentityProvider
 from support.sign_in import NEW_PASSWORD, PASSWORD, PRIVATE, add_role, add_user, console
 from support.totp import Device
 
-REPLICA = 4
+OTHER_WRITER = 3
 
 
 @pytest.fixture(scope="module")
@@ -84,7 +84,7 @@ def test_a_passkey_becomes_the_second_factor(cluster, new_page):
     inspect(page, "Add an MFA device")
     submit(page, "Add passkey", label="laptop")
     page.context.clear_cookies(name="writ-session")
-    sign_in(page, cluster, REPLICA, "pia")
+    sign_in(page, cluster, OTHER_WRITER, "pia")
     inspect(page, "Verify your identity", "passkey")
     submit(page, "Use a passkey")
     assert_signed_in(page, cluster, "pia")
@@ -118,7 +118,7 @@ def test_an_openid_connect_provider_signs_in_to_a_role(cluster, new_page, tmp_pa
     role = add_role(cluster, "Staff", {"Federated": provider}, "sts:AssumeRoleWithWebIdentity")
     # The provider's CA exists only in this test.
     page = new_page(ignore_https_errors=True)
-    page.goto(console(cluster, REPLICA, "oidc"))
+    page.goto(console(cluster, OTHER_WRITER, "oidc"))
     inspect(page, "Single sign-on")
     submit(page, "Next", provider=idp.issuer.url, role=role)
     inspect(page, "Single sign-on", "continue")
@@ -156,7 +156,7 @@ def sign_in(page, cluster, node, user):
 
 
 def assert_signed_in(page, cluster, name):
-    page.goto(console(cluster, REPLICA, PRIVATE))
+    page.goto(console(cluster, OTHER_WRITER, PRIVATE))
     expect(page.locator(".account summary b")).to_have_text(name)
 
 

@@ -1,4 +1,4 @@
-"""A read replica with the production profile passes STS calls to a writer."""
+"""A read replica passes STS calls to a writer."""
 
 import os
 import signal
@@ -31,7 +31,6 @@ def host(tmp_path_factory):
 def cluster(tmp_path_factory, host):
     env = {
         "WRIT_AUDIT_FILE_EVERY_S": "1",
-        "WRIT_PROFILE_NAME": "production",
         "WRIT_PROFILE_LEASE_MS": "30000",
         "WRIT_WEB_IDENTITY_CA_FILE": str(host.ca_file),
         "WRIT_WEB_IDENTITY_PRIVATE_ADDRESSES": "true",
@@ -95,16 +94,14 @@ def test_one_record_names_the_caller_the_replica_and_its_claim(cluster):
         assert more["node"] in WRITER_NUMBERS and record["sourceIPAddress"] is None
 
 
-def test_only_a_replica_without_a_limit_may_state_the_clients_address(cluster, key):
+def test_a_replica_cannot_state_the_clients_address(cluster, key):
     anyone = trusts({"AWS": cluster.account_id})
     outside = anyone | {"Effect": "Deny", "Condition": {"NotIpAddress": LOOPBACK}}
     inside = anyone | {"Condition": {"IpAddress": LOOPBACK}}
     roles = role(cluster, "allowing", inside), role(cluster, "denying", anyone, outside)
     for asked in roles:
         assert refusal(of(cluster, "sts", REPLICA, key).assume_role, **asked)[0] == "AccessDenied"
-    assert cluster.writ("profile", "set", "compatible").returncode == 0
-    for asked in roles:
-        made = of(cluster, "sts", REPLICA, key).assume_role(**asked)
+        made = of(cluster, "sts", 1, key).assume_role(**asked)
     record = record_of(cluster, made["ResponseMetadata"]["RequestId"])
     assert record["sourceIPAddress"] == "127.0.0.1"
 

@@ -342,15 +342,13 @@ def test_the_checks_around_an_upgrade_pass(book, writer):
     book.run("doctor")
 
 
-@follows("profile: Switch an existing cluster", "profile: Let replicas verify signatures")
-def test_a_cluster_switches_its_profile(book, writer):
+@follows("profile: Change the profile", "profile: Let replicas verify signatures")
+def test_a_cluster_changes_its_profile(book, writer):
     replica = join(writer, "replica")
-    book.run("set production")
+    book.run("--lease")
     book.run("--services")
     assert "orders" in book.run("show")
     assert users(replica.ready().iam()) == {"ada"}
-    book.run("set compatible")
-    assert "compatible" in book.run("show")
 
 
 @follows("network: Serve TLS")

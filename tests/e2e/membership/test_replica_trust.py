@@ -1,8 +1,7 @@
-"""Membership when replicas are not trusted: false seeds and exemptions."""
+"""Membership when replicas are not trusted: false seeds and streams."""
 
-from support.cluster import START_SECONDS, Credentials, eventually
+from support.cluster import START_SECONDS, eventually
 from support.peer import Peer, message
-from support.rpcs import key_request
 from support.seeds import one_cluster, seeded
 
 
@@ -34,16 +33,9 @@ def test_a_replica_cannot_answer_a_join(servers):
     new.ready()
 
 
-def test_only_the_writers_settings_exempt_a_replica_from_the_limit(servers):
+def test_a_replica_streams_nothing_to_another(servers):
     (writer,), flags = seeded(servers, 1)
-    writer.start("--signing-keys-services=s3", "--signing-keys-trusted-replicas=2")
-    writer.ready().create_account()
-    flags = [*flags, "--role=replica", "--signing-keys-trusted-replicas=3"]
-    trusted, limited = (servers.add(*flags).start().ready() for _ in range(2))
-    request = key_request(Credentials(servers.env["AWS_ACCESS_KEY_ID"], ""), "iam")
-    for replica in trusted, limited:
-        with Peer(replica.data_dir) as peer:
-            reply = peer.call(writer.grpc, "Peer/DeriveSigningKey", request)
-        assert bool(reply.signing_key) == (replica is trusted)
-    with Peer(limited.data_dir) as peer:
-        assert peer.call(trusted.grpc, "Replication/Stream", {}) == "PERMISSION_DENIED"
+    writer.start().ready()
+    first, second = (servers.add(*flags, "--role=replica").start().ready() for _ in range(2))
+    with Peer(second.data_dir) as peer:
+        assert peer.call(first.grpc, "Replication/Stream", {}) == "PERMISSION_DENIED"

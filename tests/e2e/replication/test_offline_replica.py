@@ -1,12 +1,14 @@
-"""A replica without writers keeps verifying signatures, and reports their use afterwards."""
+"""A static replica without writers keeps verifying signatures, and reports their use afterwards."""
 
 import csv
 import os
 import signal
 from concurrent.futures import ThreadPoolExecutor
 
+import pytest
 from support import programs
 from support.client_requests import (
+    OFFLINE,
     REPLICA,
     authorize,
     client,
@@ -38,7 +40,7 @@ def test_day_keys_advance_and_last_for_a_day_without_writers(tmp_path, tmp_path_
         FAKETIME_DONT_FAKE_MONOTONIC="1",
         NO_FAKE_STAT="1",
     )
-    with dev_cluster(tmp_path, clock) as cluster:
+    with dev_cluster(tmp_path, OFFLINE | clock) as cluster:
         api_key, old = create_api_key(cluster, "gateway"), create_user(cluster, "old")
         wait_for_day_keys(cluster, 3)
         expiry, presigned = cluster.metric(REPLICA, EXPIRY), sign(old, expires=604_800)
@@ -70,7 +72,7 @@ def test_day_keys_advance_and_last_for_a_day_without_writers(tmp_path, tmp_path_
 
 
 def test_without_day_keys_only_used_signing_keys_remain(tmp_path):
-    with dev_cluster(tmp_path, {"WRIT_SIGNING_KEYS_OFFLINE_HOURS": "0"}) as cluster:
+    with dev_cluster(tmp_path, OFFLINE | {"WRIT_SIGNING_KEYS_OFFLINE_HOURS": "0"}) as cluster:
         api_key, key = create_api_key(cluster, "gateway"), create_user(cluster, "ada")
         with signing_clock(days=-6):
             used = sign(key, service="notes", expires=604_800)
@@ -81,7 +83,7 @@ def test_without_day_keys_only_used_signing_keys_remain(tmp_path):
 
 
 def test_requests_for_signing_keys_do_not_queue_behind_silent_writers(tmp_path):
-    with dev_cluster(tmp_path, {"WRIT_SIGNING_KEYS_OFFLINE_HOURS": "0"}) as cluster:
+    with dev_cluster(tmp_path, OFFLINE | {"WRIT_SIGNING_KEYS_OFFLINE_HOURS": "0"}) as cluster:
         api_key, key = create_api_key(cluster, "gateway"), create_user(cluster, "ada")
 
         def ask(request):
@@ -104,17 +106,24 @@ def test_requests_for_signing_keys_do_not_queue_behind_silent_writers(tmp_path):
 
 
 def test_keys_beyond_the_limit_are_verified_through_a_writer(tmp_path):
-    with dev_cluster(tmp_path, {"WRIT_SIGNING_KEYS_KEYS_MAX": "2"}) as cluster:
+    with dev_cluster(tmp_path, OFFLINE | {"WRIT_SIGNING_KEYS_KEYS_MAX": "2"}) as cluster:
         first = create_user(cluster, "first")
         wait_for_day_keys(cluster, 2)
-        client(cluster, "sts", REPLICA, create_user(cluster, "second")).get_caller_identity()
+        api_key, second = create_api_key(cluster, "gateway"), create_user(cluster, "second")
+        assert authorize(cluster, REPLICA, api_key, sign(second)) == "allowed"
         eventually(lambda: "signing_keys.keys_max" in cluster.output(), 30, "the warning")
         cluster.iam(1).delete_access_key(UserName="first", AccessKeyId=first.access_key_id)
         wait_for_day_keys(cluster, 1)
 
 
-def test_uses_at_a_cut_off_replica_reach_the_reports(own_cluster):
-    cluster, iam = own_cluster, own_cluster.iam(1, prefix="~all")
+@pytest.fixture
+def cluster(tmp_path):
+    with dev_cluster(tmp_path, OFFLINE) as cluster:
+        yield cluster
+
+
+def test_uses_at_a_cut_off_replica_reach_the_reports(cluster):
+    iam = cluster.iam(1, prefix="~all")
     api_key, key = create_api_key(cluster, "gateway"), create_user(cluster, "ada")
     trust = policy(Action="sts:AssumeRole", Principal={"AWS": cluster.account_id})
     role = iam.create_role(RoleName="job", AssumeRolePolicyDocument=trust)["Role"]["Arn"]

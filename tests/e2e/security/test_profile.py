@@ -1,4 +1,4 @@
-"""The production profile: limited replicas, leases and strict verdicts, held by Raft."""
+"""The profile: the replicas' signing keys and leases, held by Raft."""
 
 import json
 import signal
@@ -45,10 +45,8 @@ def day_keys(peer, writer, key):
     return peer.call(writer.grpc, "Peer/DeriveDayKeys", {"access_key_ids": [key.access_key_id]})
 
 
-def test_a_replica_gets_no_key_that_signs_a_call_whatever_the_writers_settings(servers):
-    writer, replica, key = start(servers, "--profile-name=production")
-    writer.stop()
-    writer.start("--signing-keys-trusted-replicas=2", "--signing-keys-services=shop,s3").ready()
+def test_a_replica_gets_no_key_that_signs_a_call(servers):
+    writer, replica, key = start(servers)
     credentials = key, session_of(writer, key)
     with Peer(replica.data_dir) as peer:
 
@@ -65,12 +63,10 @@ def test_a_replica_gets_no_key_that_signs_a_call_whatever_the_writers_settings(s
         assert granted() == ["shop", "shop"]
         reply = day_keys(peer, writer, key)
         assert reply.keys and [scope.service for scope in reply.scopes] == ["shop"]
-        assert peer.call(writer.grpc, "Console/Forward", {}) == "PERMISSION_DENIED"
 
 
-@pytest.mark.parametrize("limit", ["--profile-name=production", "--signing-keys-services=s3"])
-def test_a_writer_verifies_each_signature_that_a_limited_replica_cannot(servers, limit):
-    writer, replica, key = start(servers, limit)
+def test_a_writer_verifies_each_signature_that_a_replica_cannot(servers):
+    writer, replica, key = start(servers)
     http = Http(f"http://{replica.aws}", make_api_key(writer.iam("~all/"), "app")[0])
     for one in key, session_of(writer, key):
         assert client("sts", replica, one).get_caller_identity()["Arn"].endswith("/ada")
@@ -87,35 +83,24 @@ def test_a_writer_verifies_each_signature_that_a_limited_replica_cannot(servers,
     assert http.post("/v1/authorize", body)[0] == 503
 
 
-def test_one_command_switches_an_existing_cluster(servers):
-    writer, replica, _ = start(servers)
-    writer.stop()
-    writer.start("--profile-name=production").ready()
-    assert writer.writ("profile", "show") == "profile: compatible\n"
-    http = Http(f"http://{replica.aws}", make_api_key(writer.iam("~all/"), "app")[0])
-    queue = f"arn:aws:sqs:us-east-1:{OTHER_ACCOUNT}:queue"
-
-    def is_lenient():
-        return http.check(f"arn:aws:iam::{ACCOUNT}:user/ada", "sqs:SendMessage", queue)["allowed"]
+def test_one_command_changes_the_terms_of_a_running_cluster(servers):
+    writer, replica, _ = start(servers, "--profile-services=s3")
 
     def has_keys():
         return metric_at(replica.ops, "writ_offline_keys") > 0
 
-    assert is_lenient() and eventually(has_keys, START_SECONDS)
+    eventually(has_keys, START_SECONDS)
     for bad in "--services=iam", "--lease=61s", "--regions=writ-audit":
-        assert "the profile's" in servers.writ("profile", "set", "production", bad).stderr
-    writer.writ("profile", "set", "production", "--lease=4s")
+        assert "the profile's" in servers.writ("profile", "set", bad).stderr
+    writer.writ("profile", "set", "--lease=4s", "--services")
     assert json.loads(replica.ready().writ("profile", "show", "-o", "json"))["lease_ms"] == 4000
-    assert not is_lenient() and eventually(lambda: not has_keys(), START_SECONDS)
+    eventually(lambda: not has_keys(), START_SECONDS)
     replica.kill()
     assert headers(writer.iam("~all/").create_user(UserName="b"))["x-writ-fenced"] == "2"
-    replica.start().ready()
-    writer.writ("profile", "set", "compatible")
-    assert is_lenient() and eventually(has_keys, START_SECONDS)
 
 
 def test_a_wait_outlasts_the_lease_of_a_removed_replica(servers):
-    writer, replica, _ = start(servers, "--profile-name=production")
+    writer, replica, _ = start(servers)
     iam = writer.iam("~all/")
     replica.process.send_signal(signal.SIGSTOP)
     writer.writ("node", "remove", "2")
@@ -123,11 +108,14 @@ def test_a_wait_outlasts_the_lease_of_a_removed_replica(servers):
     eventually(lambda: writer.writ("wait") == "propagated\n", START_SECONDS, "the recorded stop")
 
 
-def test_the_profile_evicts_only_replicas_that_a_lease_stops(servers):
-    writer, unleased, _ = start(servers, "--cluster-evict-replicas-after-s=10")
-    leased = servers.add(*unleased.flags).start().ready()
-    unleased.kill()
-    done = servers.writ("profile", "set", "production")
+def test_the_leader_evicts_only_replicas_that_a_lease_stops(servers):
+    flags = "--cluster-evict-replicas-after-s=10", "--profile-static-for=unlimited"
+    writer, static, _ = start(servers, *flags)
+    static.stop()
+    static.start("--checks-static").logs("this replica is static")
+    leased = servers.add(*static.flags).start().ready()
+    static.kill()
+    done = servers.writ("profile", "set", "--lease=4s")
     assert (done.returncode, done.stderr) == (3, "node 2 has not applied the profile yet\n")
     leased.kill()
     eventually(lambda: 3 not in members(writer), START_SECONDS, "the eviction")
@@ -144,7 +132,7 @@ def test_a_replica_that_is_cut_off_stops_before_a_revocation_of_sessions_returns
     (writer,), flags = seeded(servers, 1)
     # The replica dials the writer through the relay.
     writer.flags[writer.flags.index("--advertise-grpc") + 1] = f"127.0.0.1:{writer.port + 3}"
-    writer.start("--profile-name=production", "--profile-services=shop")
+    writer.start("--profile-services=shop")
     writer.ready().create_account()
     replica, relay = servers.add("--role", "replica", *flags), Relays()
     iam = writer.iam("~all/")

@@ -1,4 +1,4 @@
-"""A peer with a limited replica's real key tries every RPC, and changes no other node."""
+"""A peer with a replica's real key tries every RPC, and changes no other node."""
 
 import base64
 import datetime
@@ -14,6 +14,7 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from support.aged_account import report
 from support.check_clients import make_user
 from support.client_requests import (
+    OFFLINE,
     REPLICA,
     authorize,
     create_api_key,
@@ -41,7 +42,6 @@ OPEN = {
     "Renewal": "Renew",  # Tested in test_certificates.py.
     "Discovery": "Discover",
 }
-LIMIT = {"WRIT_SIGNING_KEYS_SERVICES": "s3,notes", "WRIT_SIGNING_KEYS_REGIONS": "eu-west-1"}
 SCOPES = [("eu-west-1", "notes"), ("eu-west-1", "s3")]
 FORGED_TERM = 1_000_000
 
@@ -51,7 +51,7 @@ pytestmark = pytest.mark.expects_alarm(r'alarm what="(divergence: )?node 4 ')
 
 @pytest.fixture(scope="module")
 def cluster(tmp_path_factory):
-    with dev_cluster(tmp_path_factory.mktemp("writ"), LIMIT) as cluster:
+    with dev_cluster(tmp_path_factory.mktemp("writ"), OFFLINE) as cluster:
         yield cluster
 
 
@@ -124,7 +124,7 @@ def test_a_limited_replica_verifies_only_its_services_also_without_writers(clust
     assert {ask(one, service) for one in (key, session) for _, service in SCOPES} == {"allowed"}
     assert ask(key, "sqs") != "allowed"
     assert "SignatureDoesNotMatch" in ask(Credentials(key.access_key_id, "wrong"), "s3")
-    with mock.patch.dict("os.environ", LIMIT):
+    with mock.patch.dict("os.environ", OFFLINE):
         cluster.restart_together(*WRITER_NUMBERS)
 
 

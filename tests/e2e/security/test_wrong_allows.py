@@ -70,7 +70,7 @@ def test_a_deny_on_a_boundary_protects_the_roles_that_have_it(cluster):
 
 
 def test_a_check_by_name_needs_the_permission_of_the_resources_account(servers):
-    node = servers.writer("--init").start(env={"WRIT_CHECKS_RESOURCE_OWNERSHIP": "true"})
+    node = servers.writer("--init").start()
     client = Http(
         f"http://{node.aws}", make_api_key(node.ready().create_account().iam(), "app", "*")[0]
     )

@@ -15,7 +15,7 @@ from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 from playwright.sync_api import Page
 
 from support import programs
-from support.cluster import Cluster, dev_cluster, free_base_port
+from support.cluster import WRITER_NUMBERS, Cluster, dev_cluster, free_base_port
 from support.console_pages import press
 from support.issuer import certificate
 
@@ -84,7 +84,7 @@ def demo_site(directory: Path, env: dict[str, str] | None = None) -> Iterator[Si
     data.mkdir()
     proxy.mkdir()
     with dev_cluster(data, settings, flags) as cluster:
-        nodes = [cluster.endpoint(number) for number in cluster.numbers()]
+        nodes = [cluster.endpoint(number) for number in WRITER_NUMBERS]
         servers = " ".join(f"server {node.removeprefix('http://')};" for node in nodes)
         tls = certificate(directory / "tls")
         config = NGINX.format(servers=servers, port=port, tls=tls, first=nodes[0])

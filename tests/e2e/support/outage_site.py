@@ -1,4 +1,4 @@
-"""Writers and one replica under the production profile, with a user whose access tests check."""
+"""Writers and one replica, with a user whose access tests check."""
 
 import json
 from collections.abc import Sequence
@@ -23,7 +23,7 @@ class Site:
     ) -> None:
         self.writers, self.flags = seeded(servers, count)
         for writer in self.writers:
-            writer.start("--profile-name=production", "--profile-lease-ms=3000", *flags)
+            writer.start("--profile-lease-ms=3000", *flags)
         one_cluster(self.writers)
         first = self.writers[0].create_account()
         self.replica = servers.add("--role=replica", *self.flags, *replica_flags).start().ready()

@@ -1,4 +1,4 @@
-"""Three writers and a read replica under the production profile, in network namespaces."""
+"""Three writers and a read replica, in network namespaces."""
 
 import contextlib
 import subprocess

@@ -17,7 +17,7 @@ REFUSED = {
     "AuditTrail": "SearchTrail",
     "Authorization": "Check BatchCheck StreamCheck Authenticate",
     "Deletions": "ListDeleted PreviewUndelete Undelete",
-    "Downloads": "ExportTrail ForwardDownload",
+    "Downloads": "ExportTrail",
     "Grants": "CreateGrant ExtendGrant EndGrant ListGrants",
     "Keys": "GetKeyStatus RotateKey",
     "Backup": "CreateBackup",
@@ -27,7 +27,7 @@ REFUSED = {
     "Compliance": "GetComplianceReport ApplyCompliancePreset ListNodeControls GetNodeControls",
     "Conflicts": "ListConflicts ShowConflict ResolveConflict WatchConflicts "
     "ListConflictCauses PreviewConflictCause ResolveConflictCause",
-    "Console": "CreateRootLink Forward",
+    "Console": "CreateRootLink",
     "Offboarding": "DisableUser EnableUser ListCreatedCredentials RevokeRoleSessions "
     "ListJoinTokens RevokeJoinToken",
     "Member": "ReportStop ReadTransactions ServeStale Drain",

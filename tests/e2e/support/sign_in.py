@@ -9,6 +9,7 @@ import requests
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 
+from support.cluster import WRITER_NUMBERS
 from support.issuer import Keys, encode
 
 PASSWORD = "Correct1horse"
@@ -81,8 +82,8 @@ class Client:
         assert response.status_code in (200, 303), response.text
         return find(response, "//summary/b") if response.status_code == 200 else None
 
-    def names_at_all_nodes(self):
-        return {self.copy(node).name() for node in self.cluster.numbers()}
+    def names_at_all_writers(self):
+        return {self.copy(node).name() for node in WRITER_NUMBERS}
 
 
 class Passkey:

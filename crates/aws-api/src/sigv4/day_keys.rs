@@ -1,8 +1,7 @@
-//! Day keys: the first step of SigV4's key derivation.
+//! Day keys: the signing keys that a read replica holds in advance.
 //!
-//! A day key yields the signing key of every region and service for one UTC day. It reveals neither
-//! the secret access key nor another day's key. A limited replica gets only final signing keys,
-//! each of which signs for one day, region and service.
+//! Each signs for one UTC day, one region and one service. It reveals neither the secret access key
+//! nor another key.
 
 use std::{ops::Range, sync::Arc};
 
@@ -12,7 +11,7 @@ use super::{Scope, SignedRequest, SigningKey, day, hmac};
 
 const DAY_SECS: u64 = 86_400;
 
-/// The regions and services, in pairs, to which keys are limited. An empty list means no limit.
+/// The regions and services, in pairs, to which keys are limited.
 pub type KeyScopes = Arc<[(String, String)]>;
 
 /// One credential's day keys for consecutive days.
@@ -22,19 +21,16 @@ pub struct DayKeys {
     pub first_day: u64,
     /// The limit on the keys.
     pub scopes: KeyScopes,
-    /// 32 bytes for each day, or for each day and scope.
+    /// 32 bytes for each day and scope.
     pub bytes: Secret<Vec<u8>>,
 }
 
 impl DayKeys {
     /// Derives the keys for `days`.
     pub fn derive(secret: &Secret<String>, days: Range<u64>, scopes: &KeyScopes) -> Self {
-        let mut bytes = Vec::with_capacity(days.clone().count() * scopes.len().max(1) * 32);
+        let mut bytes = Vec::with_capacity(days.clone().count() * scopes.len() * 32);
         for number in days.clone() {
             let key = day_key(secret, &day(Timestamp::from_secs(number.saturating_mul(DAY_SECS))));
-            if scopes.is_empty() {
-                bytes.extend(key.expose());
-            }
             for (region, service) in scopes.iter() {
                 bytes.extend(
                     SigningKey::from_day_key(key.expose(), Scope { region, service })
@@ -49,9 +45,6 @@ impl DayKeys {
     /// Returns the key that must have signed `request`, if its day and scope are covered.
     pub fn signing_key(&self, request: &SignedRequest) -> Option<SigningKey> {
         let (keys, scope) = (self.get(day_number(request.date()))?, request.scope());
-        if self.scopes.is_empty() {
-            return Some(SigningKey::from_day_key(keys.first()?, scope));
-        }
         let index = self
             .scopes
             .iter()
@@ -97,7 +90,7 @@ mod tests {
     #[test]
     fn merging_moves_the_window_and_stops_at_a_gap() {
         let scope = |service: &str| ("eu".to_owned(), service.to_owned());
-        check_merging(&KeyScopes::default());
+        check_merging(&[scope("s3")].into());
         check_merging(&[scope("s3"), scope("sqs")].into());
     }
 

@@ -39,12 +39,9 @@ impl Endpoint {
         match routes {
             Ok(Value::Array(routes)) if routes.iter().any(|it| it["path"] == REDEEM) => Ok(()),
             Err(error @ Error::Unreachable(_)) => Err(error),
-            Err(Error::Refused(why)) if why.message().ends_with("403 Forbidden") => {
-                Err(refused(format!(
-                    "{}: a limited read replica has no login, so use a writer's URL",
-                    why.message()
-                )))
-            }
+            Err(Error::Refused(why)) if why.message().ends_with("403 Forbidden") => Err(refused(
+                format!("{}: a read replica has no login, so use a writer's URL", why.message()),
+            )),
             Ok(_) | Err(_) => Err(self.not_writ()),
         }
     }

@@ -26,7 +26,6 @@ use crate::{
         effective::everything,
         node_keys::account_in,
         privileged::derived,
-        question::Ownership,
         ways_in::WayIn,
     },
 };
@@ -88,7 +87,7 @@ impl Reach {
         identity: &Identity,
         (account, now): (AccountId, Timestamp),
         WhoCan { action, resource, context, page, .. }: &WhoCan,
-        (ownership, holders): (Ownership, &mut Vec<Holder>),
+        holders: &mut Vec<Holder>,
     ) -> Option<Self> {
         let (ids, _) = some_of(all_principals(identity, account, page), page.max_items);
         let page = BTreeSet::from_iter(ids);
@@ -109,8 +108,7 @@ impl Reach {
             if is_pattern { Texts::Matching(vec![text.clone()]) } else { Texts::only(text) }
         });
         let is_foreign = account_in(resource).is_some_and(|owner| owner != account);
-        let needs_resource_policy = ownership == Ownership::Applied
-            && (is_foreign || needs_resource_policy(action, resource));
+        let needs_resource_policy = is_foreign || needs_resource_policy(action, resource);
         let mut account = Account::of(identity, (account, now), ids)?;
         account.with_passwords = matcher(&fold(action))("iam:changepassword");
         Some(Self {

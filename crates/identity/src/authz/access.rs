@@ -19,7 +19,7 @@ use crate::{
         node_keys::{NodeKeys, account_in},
         privileged::derived,
         profile::KeyGroups,
-        question::{Ownership, Question},
+        question::Question,
     },
 };
 
@@ -83,9 +83,8 @@ pub fn who_can(
     now: Timestamp,
     account: AccountId,
     question @ WhoCan { page, .. }: &WhoCan,
-    ownership: Ownership,
 ) -> Listing<Holder> {
-    let holder = holder_at(identity, account, question, ownership);
+    let holder = holder_at(identity, account, question);
     let holds = |principal| holder(principal, now);
     let root = page.marker.is_none().then_some(Principal::Root);
     let (principals, next) = some_of(all_principals(identity, account, page), page.max_items);
@@ -98,10 +97,10 @@ pub fn who_can(
 pub fn access_ends(
     identity: &Identity,
     (account, now): (AccountId, Timestamp),
-    (question, ownership): (&WhoCan, Ownership),
+    question: &WhoCan,
     holders: &[Holder],
 ) -> BTreeMap<UniqueId, Timestamp> {
-    let holder = holder_at(identity, account, question, ownership);
+    let holder = holder_at(identity, account, question);
     let end = |&Holder { unique_id, .. }: &Holder| {
         let principal = principal_of(unique_id)?;
         let caller = caller_of(account, principal);
@@ -117,9 +116,8 @@ fn holder_at(
     identity: &Identity,
     account: AccountId,
     WhoCan { action, resource, context, absent_keys, page: _ }: &WhoCan,
-    ownership: Ownership,
 ) -> impl Fn(Principal, Timestamp) -> Option<Holder> {
-    let owner = (ownership == Ownership::Applied).then(|| account_in(resource).unwrap_or(account));
+    let owner = Some(account_in(resource).unwrap_or(account));
     let context = derived::with_key(identity, (account, action, resource), context);
     move |principal, now| {
         let question = Question {

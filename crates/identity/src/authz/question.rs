@@ -41,15 +41,6 @@ use crate::{
 const DISABLED: &str = "This user is disabled.";
 const IN_CONFLICT: &str = "This principal cannot act until an open conflict about it is resolved.";
 
-/// Whether the rules of [`Question::owner`] apply to a question that has only a principal's name.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Ownership {
-    /// The principal's policies alone decide.
-    Ignored,
-    /// The verdict is that of the principal's signed request.
-    Applied,
-}
-
 /// One check, apart from the principal's [`Profile`].
 #[derive(Clone, Copy, Debug)]
 pub struct Question<'a> {

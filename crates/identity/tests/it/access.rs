@@ -6,7 +6,6 @@ use expect_test::expect;
 use identity::{
     CheckRequest, EXAMPLES_MAX, NewVersion, Page, WhoCan,
     analysis::{Edit, Owner, Preview, PrincipalEffect},
-    authz::question::Ownership,
     check, what_can, who_can,
 };
 use model::Arn;
@@ -57,13 +56,7 @@ fn who(history: &History, action: &str, max_items: usize) -> Vec<String> {
             absent_keys: Vec::new(),
             page: page.clone(),
         };
-        let listing = who_can(
-            identity,
-            history.now(),
-            ACCOUNT.parse().unwrap(),
-            &question,
-            Ownership::Ignored,
-        );
+        let listing = who_can(identity, history.now(), ACCOUNT.parse().unwrap(), &question);
         found.extend(listing.items.iter().map(|holder| holder.arn.to_string()));
         page.marker = listing.next;
         if page.marker.is_none() {

@@ -6,7 +6,6 @@ use expect_test::{Expect, expect};
 use identity::{
     Page, WhoCan,
     analysis::{Account, CHAIN_ROLES_MAX, Edit, FindingKind, Preview, PrincipalEffect, Reach},
-    authz::question::Ownership,
     merge::conflict::Resolve,
 };
 use policy::analysis::Analyzer;
@@ -109,8 +108,7 @@ fn a_chain_that_is_too_long_is_a_gap() {
             absent_keys: Vec::new(),
             page: Page::default(),
         };
-        let mut reach =
-            Reach::start(identity, at, &question, (Ownership::Ignored, &mut Vec::new())).unwrap();
+        let mut reach = Reach::start(identity, at, &question, &mut Vec::new()).unwrap();
         reach.account.read_page(identity);
         let paths = reach.answer(&Analyzer::new());
         let bob = paths.found.iter().find(|path| path.principal.resource() == "user/bob");

@@ -1,6 +1,7 @@
-//! The production profile. The control plane holds it, so that no node's settings can lack it.
+//! The profile. The control plane holds it, so that no node's settings can lack it.
 //!
-//! **Invariants.** A replica that joins under the profile has a lease before it first serves.
+//! **Invariants.** A replica has a lease before it first serves. An adoption never replaces a
+//! profile that an operator has set.
 
 use std::sync::Arc;
 
@@ -10,11 +11,31 @@ use super::{Applied, ControlState, OUTAGE_LEVEL, Role, RosterEntry, done};
 
 /// The feature level from which the control plane holds a profile.
 pub const PROFILE_LEVEL: u32 = 3;
+/// The feature level from which the leader gives a cluster without a profile one.
+const ADOPTION_LEVEL: u32 = 6;
 
 impl ControlState {
-    /// Returns the production profile, if the cluster has it.
+    /// Returns the stored profile. A cluster of an earlier release may lack one until all of its
+    /// nodes are upgraded. [`wire::default_profile`] applies meanwhile.
     pub fn profile(&self) -> Option<&v1::Profile> {
         self.profile.as_ref()
+    }
+
+    /// Returns the longest serving lease of a replica.
+    pub fn lease_ms(&self) -> u64 {
+        self.profile().map_or(wire::DEFAULT_LEASE_MS, |profile| profile.lease_ms)
+    }
+
+    /// Whether the cluster has no stored profile, and can adopt one.
+    pub fn awaits_profile(&self) -> bool {
+        self.profile.is_none() && self.feature_level() >= ADOPTION_LEVEL
+    }
+
+    pub(super) fn adopt_profile(&mut self, profile: &v1::Profile) -> Applied {
+        if self.feature_level() < ADOPTION_LEVEL {
+            return Err(ControlRefusal::Malformed);
+        }
+        if self.profile.is_some() { done() } else { self.set_profile(Some(profile)) }
     }
 
     /// Whether every member's release knows these terms.

@@ -70,6 +70,7 @@ pub fn may_propose(
         | Command::RevokeJoinToken(_)
         | Command::ForgetAdmission(_)
         | Command::SetProfile(_)
+        | Command::AdoptProfile(_)
         | Command::Prune(_)
         | Command::AddNode(_)
         | Command::RotateCa(_)

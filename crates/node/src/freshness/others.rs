@@ -48,7 +48,7 @@ impl Node {
     /// Whether a member's recorded lease fits the profile.
     fn has_terms(&self, entry: &RosterEntry) -> bool {
         let terms = self.control.lease(entry.node);
-        let Some(profile) = self.control.profile() else { return !terms.enforced_majority };
+        let Some(profile) = self.control.profile() else { return false };
         if terms.is_static && profile.static_ms > 0 {
             return terms.enforced_ms == 0;
         }

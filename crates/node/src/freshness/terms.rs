@@ -12,7 +12,7 @@ use crate::{
 };
 
 impl Node {
-    /// Whether this replica is configured with a lease, and Raft could record it but has none yet.
+    /// Whether this replica needs a lease, and Raft could record it but has none yet.
     /// A promise that an emergency withdrew does not count, because Raft may have no quorum.
     pub fn is_lease_unrecorded(&self) -> bool {
         self.role == Role::Replica
@@ -24,7 +24,7 @@ impl Node {
 
     /// Whether this replica asks for static stability, and the profile does not permit it.
     pub fn is_static_refused(&self) -> bool {
-        self.freshness.wants_static && self.control.profile().is_some_and(|it| it.static_ms == 0)
+        self.freshness.wants_static && self.static_limit_ms().is_none()
     }
 
     /// Whether this replica is static, and has ended the lease with which it joined.
@@ -86,13 +86,12 @@ impl Node {
     }
 
     pub(super) fn wanted_lease_ms(&self) -> u64 {
-        let own_ms = self.freshness.limits.lease_ms;
-        match self.control.profile() {
-            None => own_ms,
-            Some(_) if self.static_limit_ms().is_some() => 0,
-            Some(profile) if self.role == Role::Writer && !profile.deadline_for_all => 0,
-            Some(profile) => profile.lease_ms.min(limit_ms(own_ms)),
-        }
+        let is_exempt = match self.role {
+            Role::Writer => !self.wants_majority(),
+            Role::Replica => self.static_limit_ms().is_some(),
+        };
+        let own_ms = limit_ms(self.freshness.limits.lease_ms);
+        if is_exempt { 0 } else { self.control.lease_ms().min(own_ms) }
     }
 
     pub(super) fn wants_majority(&self) -> bool {

@@ -12,7 +12,6 @@ mod backup;
 mod certificates;
 mod changes;
 mod compliance;
-mod console;
 mod credentials;
 pub(crate) mod discovery;
 mod downloads;

@@ -11,6 +11,7 @@
 
 mod bearer;
 pub mod day_keys;
+pub(crate) mod key_limit;
 mod replica;
 
 use std::sync::{
@@ -71,9 +72,6 @@ pub enum Unauthenticated {
     /// The region that it is scoped to.
     #[error("invalid `region`: at most {REGION_BYTES_MAX} letters, digits, `-`, `_` and `.`")]
     Region,
-    /// The writers give this replica no signing keys for the service.
-    #[error("this replica cannot verify signatures for the service `{0}` (signing_keys.services)")]
-    Service(String),
     /// No writer could be asked.
     #[error("no writer can be asked for the signing key: {0}")]
     NoWriter(String),
@@ -97,9 +95,6 @@ impl From<Unauthenticated> for ApiError {
             }
             Unauthenticated::Expired => Self::expired_token(EXPIRED_TOKEN),
             Unauthenticated::Signature(error) => error.into(),
-            limited @ Unauthenticated::Service(_) => {
-                Self::invalid_client_token_id(limited.to_string())
-            }
             Unauthenticated::Region => Self::invalid_input(Unauthenticated::Region.to_string()),
             unavailable @ (Unauthenticated::NoWriter(_) | Unauthenticated::NoAnswer(_)) => {
                 Self::service_unavailable(unavailable.to_string())

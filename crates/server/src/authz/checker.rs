@@ -9,7 +9,7 @@ use std::sync::Arc;
 use aws_api::ApiError;
 use identity::{
     Caller, EntityType, Error, Profile, ValidCaller,
-    authz::question::{Ownership, Question, account_in},
+    authz::question::{Question, account_in},
     reports::service_access::ServiceUse,
 };
 use model::{AccountId, Credential, Timestamp, UniqueId};
@@ -25,7 +25,6 @@ use super::{
 };
 use crate::{
     authn::oidc::bearer::BearerTokens,
-    config,
     usage::{region::is_region, service_uses::ServiceUses},
 };
 
@@ -68,7 +67,6 @@ pub struct Checker {
     credentials: Cache<UniqueId, Arc<ValidCaller>>,
     pub(crate) cache: Arc<PolicyCache>,
     pub(super) service_uses: Arc<ServiceUses>,
-    pub(super) ownership: Ownership,
     /// The account of the application that embeds this node.
     application: Option<AccountId>,
 }
@@ -77,7 +75,7 @@ impl Checker {
     /// Returns a checker that keeps compiled policies in `cache`.
     pub fn new(cache: PolicyCache, service_uses: Arc<ServiceUses>) -> Self {
         let (credentials, cache) = (Cache::new(CREDENTIALS_MAX), Arc::new(cache));
-        Self { credentials, cache, service_uses, ownership: Ownership::Ignored, application: None }
+        Self { credentials, cache, service_uses, application: None }
     }
 
     /// Treats [`Requester::Own`] as a service of `account`.
@@ -88,13 +86,6 @@ impl Checker {
     /// Returns the account that owns a requester's resources; `None` for the operator.
     pub(super) fn account_of(&self, requester: &Requester) -> Option<AccountId> {
         requester.account().or(self.application)
-    }
-
-    /// Applies the setting `checks.resource_ownership`.
-    pub(crate) fn with_settings(self, settings: &config::Checks) -> Self {
-        let ownership =
-            if settings.resource_ownership { Ownership::Applied } else { Ownership::Ignored };
-        Self { ownership, ..self }
     }
 
     /// Authorizes the requester itself for a `writ:` action.
@@ -204,11 +195,8 @@ impl Checker {
         let Some(profile) = self.profile(call, subject).filter(is_visible) else {
             return Err(unknown(subject));
         };
-        let owner =
-            (has_owner || ownership(node, self.ownership) == Ownership::Applied).then(|| {
-                let named = check.resource_account.or_else(|| account_in(&check.resource));
-                named.or(account).unwrap_or(profile.account())
-            });
+        let named = check.resource_account.or_else(|| account_in(&check.resource));
+        let owner = Some(named.or(account).unwrap_or(profile.account()));
         let session_name = match (subject, tokens) {
             (Identified::Credential(caller), Some(tokens)) => {
                 tokens.session_name(node, caller, &check.action)
@@ -293,9 +281,4 @@ fn unknown(subject: Identified<'_>) -> ApiError {
         }
         Identified::Credential(_) | Identified::Valid(_) => Error::InvalidClientTokenId,
     })
-}
-
-/// Returns the rule for checks by name. The production profile overrides the node's setting.
-pub(crate) fn ownership(node: &Node, configured: Ownership) -> Ownership {
-    if node.control().profile().is_some() { Ownership::Applied } else { configured }
 }

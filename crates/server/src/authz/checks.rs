@@ -15,7 +15,7 @@ use std::{
 };
 
 use aws_api::{ApiError, sigv4::ClientRequest};
-use identity::{Caller, authz::question::Ownership};
+use identity::Caller;
 use node::Node;
 use policy::{Document, NearMiss, Verdict};
 use prometheus_client::metrics::counter::Counter;
@@ -209,18 +209,6 @@ impl Checks {
             Some(Decided::Verdict(_) | Decided::Statements(_) | Decided::Unidentified(_))
             | None => Vec::new(),
         })
-    }
-
-    /// Returns the rule for checks by name, which searches must follow too.
-    pub(crate) fn ownership(&self) -> Ownership {
-        let configured = self.configured_ownership();
-        let current = self.core.peek(|node| super::checker::ownership(node, configured));
-        current.unwrap_or(Ownership::Applied)
-    }
-
-    /// Returns the rule that applies without the production profile.
-    pub(crate) fn configured_ownership(&self) -> Ownership {
-        self.checker.ownership
     }
 
     fn counter(&self, answer: &Answer) -> &Counter {

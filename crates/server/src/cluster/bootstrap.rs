@@ -207,7 +207,7 @@ fn init(
         ca_certificate: authority.certificate().to_vec(),
         ca_key: Some(kek.seal_authority(&cluster_id, &authority)),
         first_node: Some(first_node.clone()),
-        profile: config.profile.production(),
+        profile: Some(config.profile.message()),
     };
     let home = LocalNode {
         cluster_id,

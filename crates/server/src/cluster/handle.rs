@@ -176,12 +176,12 @@ impl Cluster {
         }
     }
 
-    /// Records a writer's setting. A replica calls this before it uses a key from that writer.
+    /// Records a writer's view of the profile. A replica calls this before it uses a key from that writer.
     pub(crate) fn note_s3_keys(&self, are_shared: bool) {
         self.s3_keys_shared.fetch_or(are_shared, Ordering::SeqCst);
     }
 
-    /// Whether a limited replica could forge an S3 request outside the reserved region.
+    /// Whether a replica could forge an S3 request outside the reserved region.
     pub(crate) fn shares_s3_keys(&self) -> bool {
         let lists_s3 = |profile: &Profile| profile.services.iter().any(|service| service == "s3");
         self.note_s3_keys(self.rules().0.profile().is_some_and(lists_s3));

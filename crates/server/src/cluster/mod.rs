@@ -14,6 +14,7 @@ mod handle;
 pub(crate) mod keys;
 pub mod membership;
 pub mod name_claims;
+pub(crate) mod profile;
 pub mod raft;
 pub mod read_barrier;
 pub(crate) mod rotation;

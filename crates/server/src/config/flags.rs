@@ -141,18 +141,14 @@ pub struct Flags {
     /// within this many milliseconds: at least 100, or 0 for no bound.
     #[arg(long, env = "WRIT_CHECKS_MAX_STALENESS_MS")]
     pub checks_max_staleness_ms: Option<u64>,
-    /// A read replica's serving lease, from 500 to 60000 milliseconds, or 0 for none. A cut-off
-    /// replica stops serving after this time, and waits report it as fenced. Writers ignore it.
+    /// A serving lease for this read replica that is shorter than the profile's, from 500
+    /// milliseconds, or 0 for the profile's. A writer has no lease of its own.
     #[arg(long, env = "WRIT_CHECKS_LEASE_MS")]
     pub checks_lease_ms: Option<u64>,
     /// Make this read replica serve its last state without any writer, also after a restart, for
-    /// as long as the production profile permits. Waits never report it as fenced.
+    /// as long as the profile permits. Waits never report it as fenced.
     #[arg(long, env = "WRIT_CHECKS_STATIC", num_args = 0..=1, default_missing_value = "true")]
     pub checks_static: Option<bool>,
-    /// Give a check by name the verdict of a signed request. Another account's resource, a KMS key
-    /// and a role then need a resource policy that allows the action.
-    #[arg(long, env = "WRIT_CHECKS_RESOURCE_OWNERSHIP")]
-    pub checks_resource_ownership: bool,
     /// OpenID Connect issuers whose JSON Web Key Set the node reads from a file instead of fetching
     /// it, each as `https://ISSUER=FILE`.
     #[arg(long, env = "WRIT_WEB_IDENTITY_KEY_FILES", value_delimiter = ',')]
@@ -199,6 +195,9 @@ pub struct Flags {
     /// The profile of a new cluster.
     #[command(flatten)]
     pub profile: ProfileFlags,
+    /// The settings that are gone.
+    #[command(flatten)]
+    pub removed: super::removed::RemovedFlags,
     /// Route rules for reverse proxies.
     #[command(flatten)]
     pub gateways: GatewayFlags,
@@ -282,7 +281,6 @@ impl Config {
         set(&mut self.checks.max_staleness_ms, flags.checks_max_staleness_ms);
         set(&mut self.checks.lease_ms, flags.checks_lease_ms);
         set(&mut self.checks.is_static, flags.checks_static);
-        self.checks.resource_ownership |= flags.checks_resource_ownership;
         let web_identity = &mut self.web_identity;
         set(&mut web_identity.key_files, given(flags.web_identity_key_files));
         set(&mut web_identity.http_issuers, given(flags.web_identity_http_issuers));

@@ -22,6 +22,7 @@ mod network;
 mod profile;
 mod rate_limits;
 mod reference;
+mod removed;
 mod s3_store;
 mod signing_keys;
 mod single_sign_on;
@@ -47,11 +48,10 @@ pub use self::decision_log::{DecisionLogFlags, DecisionLogSettings};
 pub use self::gateways::{GatewayFlags, GatewaySettings};
 pub use self::health::{HealthFlags, HealthSettings};
 pub(crate) use self::profile::profile_fault;
-pub use self::profile::{ProfileFlags, ProfileName, ProfileSettings};
+pub use self::profile::{ProfileFlags, ProfileSettings};
 pub use self::rate_limits::{RateLimitFlags, RateLimitSettings};
 pub use self::s3_store::S3StoreSettings;
 pub(crate) use self::s3_store::StoreFiles;
-pub(crate) use self::signing_keys::KeyLimit;
 pub use self::signing_keys::{SigningKeyFlags, SigningKeySettings};
 pub use self::single_sign_on::SingleSignOn;
 pub use self::telemetry::{Log, LogFormat, Otlp};
@@ -194,24 +194,16 @@ pub struct Checks {
     pub prepared_bytes_max: u64,
     /// The staleness beyond which the node refuses checks; 0 means no bound.
     pub max_staleness_ms: u64,
-    /// The duration of a read replica's serving lease; 0 means no lease.
+    /// A read replica's serving lease, if it is shorter than the profile's; 0 means the profile's.
     pub lease_ms: u64,
     /// Whether this read replica serves its last state for as long as the profile permits.
     #[serde(rename = "static")]
     pub is_static: bool,
-    /// If true, a check by name applies the rules of resource ownership, as a signed request does.
-    pub resource_ownership: bool,
 }
 
 impl Default for Checks {
     fn default() -> Self {
-        Self {
-            prepared_bytes_max: 256 << 20,
-            max_staleness_ms: 0,
-            lease_ms: 0,
-            is_static: false,
-            resource_ownership: false,
-        }
+        Self { prepared_bytes_max: 256 << 20, max_staleness_ms: 0, lease_ms: 0, is_static: false }
     }
 }
 
@@ -403,6 +395,9 @@ pub enum ConfigError {
     /// The file is invalid. The error holds a line number and a cause, never the line.
     #[error("the configuration file is wrong: {}", .0.message())]
     Parse(toml::de::Error),
+    /// Settings that are gone, each with its upgrade step.
+    #[error("the configuration has settings of an earlier release:\n  {}", .0.join("\n  "))]
+    Removed(Vec<String>),
     /// An entry of `quotas` is invalid.
     #[error("the `quotas` setting is wrong: {0}")]
     Quota(String),
@@ -428,6 +423,11 @@ impl Config {
 
     /// As [`Config::load`], with the file's text.
     pub fn effective(flags: Flags, file: &str) -> Result<Self, ConfigError> {
+        // The next parse reports a file that is no TOML.
+        let steps = flags.removed.steps(&file.parse().unwrap_or_default());
+        if !steps.is_empty() {
+            return Err(ConfigError::Removed(steps));
+        }
         let mut config: Self = cli_common::toml_file::parse(file)
             .map_err(|cause| ConfigError::Parse(serde::de::Error::custom(cause)))?;
         config.overlay(flags);
@@ -475,7 +475,7 @@ impl Config {
         } else if !matches!(self.checks.max_staleness_ms, 0 | 100..=604_800_000) {
             "`checks.max_staleness_ms` is 0 (no bound) or from 100 to 604800000"
         } else if !matches!(self.checks.lease_ms, 0 | 500..=60_000) {
-            "`checks.lease_ms` is 0 (no lease) or from 500 to 60000"
+            "`checks.lease_ms` is 0 (the profile's lease) or from 500 to 60000"
         } else if self.snapshots.check_every_s == 0 {
             "`snapshots.check_every_s` is at least 1"
         } else if !self.audit.are_possible() {

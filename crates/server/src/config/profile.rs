@@ -1,31 +1,27 @@
 //! The profile of a new cluster: the `[profile]` table, and its flags.
 
-use clap::{Args, ValueEnum};
+use aws_api::{
+    audit::trail::RESERVED_REGION,
+    sigv4::{API_SERVICES, RPC_SERVICES, is_service},
+};
+use clap::Args;
 use cli_common::{Deadline, StaticFor};
 use model::AccountId;
 use serde::{Deserialize, Serialize};
 use wire::v1;
 
-use super::SigningKeySettings;
-
 /// The most accounts that a profile lists.
 const ACCOUNTS_MAX: usize = 1000;
-
-/// A cluster's profile.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ValueEnum)]
-#[serde(rename_all = "lowercase")]
-pub enum ProfileName {
-    /// Each node's own settings apply.
-    Compatible,
-    /// Leases, limited replicas and strict verdicts apply at every node.
-    Production,
-}
+/// The most pairs of region and service. A batch of their keys must fit in one message.
+const SCOPES_MAX: usize = 16;
 
 /// The profile with which this writer would found a cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct ProfileSettings {
-    name: ProfileName,
+    /// `removed.rs` refuses every name but `production`.
+    #[serde(skip_serializing)]
+    name: Option<String>,
     lease_ms: u64,
     deadline: Deadline,
     static_for: StaticFor,
@@ -36,9 +32,9 @@ pub struct ProfileSettings {
 
 impl Default for ProfileSettings {
     fn default() -> Self {
-        let v1::Profile { lease_ms, services, regions, .. } = cli_common::default_profile();
+        let v1::Profile { lease_ms, services, regions, .. } = wire::default_profile();
         Self {
-            name: ProfileName::Production,
+            name: None,
             lease_ms,
             deadline: Deadline::Replicas,
             static_for: StaticFor::from_ms(0),
@@ -52,11 +48,8 @@ impl Default for ProfileSettings {
 /// The same as flags and environment variables.
 #[derive(Clone, Debug, Default, Args)]
 pub struct ProfileFlags {
-    /// The profile of a cluster that this writer founds, `compatible` or `production`. An existing
-    /// cluster ignores all `[profile]` settings: use `writ profile set`.
-    #[arg(long, env = "WRIT_PROFILE_NAME")]
-    pub profile_name: Option<ProfileName>,
-    /// The production profile's serving lease, from 500 to 60000 milliseconds.
+    /// The serving lease, from 500 to 60000 milliseconds. The `[profile]` settings apply to a new
+    /// cluster: change an existing one with `writ profile set`.
     #[arg(long, env = "WRIT_PROFILE_LEASE_MS")]
     pub profile_lease_ms: Option<u64>,
     /// The nodes that the lease stops when they are cut off, `replicas` or `all`.
@@ -66,8 +59,8 @@ pub struct ProfileFlags {
     /// `unlimited` or `off`.
     #[arg(long, env = "WRIT_PROFILE_STATIC_FOR")]
     pub profile_static_for: Option<StaticFor>,
-    /// The services, such as `s3`, for which replicas get signing keys under the production
-    /// profile. A writer verifies all other signatures for them.
+    /// The services, such as `s3`, for which replicas get signing keys. A writer verifies all
+    /// other signatures for them.
     #[arg(long, env = "WRIT_PROFILE_SERVICES", value_delimiter = ',')]
     pub profile_services: Option<Vec<String>>,
     /// The SigV4 regions for which replicas get those keys in advance.
@@ -79,9 +72,22 @@ pub struct ProfileFlags {
 }
 
 impl ProfileSettings {
-    /// Returns the production profile, if the settings choose it.
-    pub(crate) fn production(&self) -> Option<v1::Profile> {
-        (self.name == ProfileName::Production).then(|| self.message())
+    /// Returns the settings that have neither their default nor the value in `stored`.
+    pub(crate) fn differences(&self, stored: &v1::Profile) -> Vec<&'static str> {
+        let own = self.message();
+        let differs = |other: &v1::Profile| {
+            [
+                ("`profile.lease_ms`", own.lease_ms != other.lease_ms),
+                ("`profile.deadline`", own.deadline_for_all != other.deadline_for_all),
+                ("`profile.static_for`", own.static_ms != other.static_ms),
+                ("`profile.services`", own.services != other.services),
+                ("`profile.regions`", own.regions != other.regions),
+                ("`profile.accounts`", own.accounts != other.accounts),
+            ]
+        };
+        let both = differs(stored).into_iter().zip(differs(&wire::default_profile()));
+        both.filter_map(|((name, is_other), (_, is_set))| (is_other && is_set).then_some(name))
+            .collect()
     }
 
     /// Whether the settings choose the lease, the deadline or the limit for static replicas.
@@ -91,10 +97,10 @@ impl ProfileSettings {
     }
 
     pub(super) fn overlay(&mut self, flags: &ProfileFlags) {
-        let Self { name, lease_ms, deadline, static_for, services, regions, accounts } =
+        let Self { name: _, lease_ms, deadline, static_for, services, regions, accounts } =
             self.clone();
         *self = Self {
-            name: flags.profile_name.unwrap_or(name),
+            name: None,
             lease_ms: flags.profile_lease_ms.unwrap_or(lease_ms),
             deadline: flags.profile_deadline.unwrap_or(deadline),
             static_for: flags.profile_static_for.unwrap_or(static_for),
@@ -108,7 +114,7 @@ impl ProfileSettings {
         profile_fault(&self.message())
     }
 
-    fn message(&self) -> v1::Profile {
+    pub(crate) fn message(&self) -> v1::Profile {
         let Self { name: _, lease_ms, deadline, static_for, services, regions, accounts } =
             self.clone();
         // `profile_fault` refuses the number of a malformed id.
@@ -129,6 +135,15 @@ impl ProfileSettings {
 pub(crate) fn profile_fault(profile: &v1::Profile) -> Option<&'static str> {
     let v1::Profile { lease_ms, services, regions, accounts, static_ms, .. } = profile.clone();
     let are_ids = accounts.iter().all(|id| AccountId::from_number(*id).is_some());
+    let is_own = |name: &String| {
+        let name = name.as_str();
+        API_SERVICES.contains(&name) || RPC_SERVICES.contains(&name) || name == "cloudtrail"
+    };
+    let are_scopes = services.iter().chain(&regions).all(|name| is_service(name))
+        && !services.iter().any(is_own)
+        && !regions.iter().any(|region| region == RESERVED_REGION)
+        && !regions.is_empty()
+        && regions.len() * services.len() <= SCOPES_MAX;
     Some(if !(500..=60_000).contains(&lease_ms) {
         "the profile's lease is from 500 to 60000 milliseconds; for longer outages, use static \
          replicas (--static-for)"
@@ -136,11 +151,36 @@ pub(crate) fn profile_fault(profile: &v1::Profile) -> Option<&'static str> {
         "the profile's limit for static replicas is at least its lease"
     } else if accounts.len() > ACCOUNTS_MAX || !are_ids {
         "the profile's accounts are at most 1000 ids of 12 digits"
-    } else if (SigningKeySettings { services, regions, ..Default::default() }).fault().is_some() {
+    } else if !are_scopes {
         "the profile's services and regions are names like `s3` and `eu-west-1`, with at least one \
          region and at most 16 pairs. Writ's own services (such as `iam`, `sts` and `writ`) and \
          the region `writ-audit` are not allowed"
     } else {
         return None;
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_limit_that_would_not_limit_is_refused() {
+        let is_valid = |service: &str, regions| {
+            let (services, regions) = (vec![service.to_owned()], vec!["eu".to_owned(); regions]);
+            ProfileSettings { services, regions, ..Default::default() }.fault().is_none()
+        };
+        assert!(is_valid("s3", SCOPES_MAX));
+        assert!(!is_valid("s3", 0) && !is_valid("s3", SCOPES_MAX + 1));
+        for service in ["iam", "sts", "organizations", "writ", "*", ""] {
+            assert!(!is_valid(service, 1), "{service}");
+        }
+    }
+
+    #[test]
+    fn only_a_chosen_term_differs_from_the_stored_profile() {
+        let stored = v1::Profile { lease_ms: 900, static_ms: 999, ..wire::default_profile() };
+        let own = ProfileSettings { lease_ms: 900, deadline: Deadline::All, ..Default::default() };
+        assert_eq!(own.differences(&stored), ["`profile.deadline`"]);
+    }
 }

@@ -41,7 +41,8 @@ impl Config {
         // JSON, unlike TOML, keeps the keys of unset values.
         let values = serde_json::to_value(self).unwrap_or_default();
         let command = Flags::augment_args(Command::new("server"));
-        let flags = command.get_arguments().filter(|flag| flag.get_id() != "config");
+        let flags =
+            command.get_arguments().filter(|flag| flag.get_id() != "config" && !flag.is_hide_set());
         flags.map(|flag| setting(flag, &values)).collect()
     }
 

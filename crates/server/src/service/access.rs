@@ -17,13 +17,12 @@ use identity::{
     analysis::{
         Account, Edit, Effects, FindingKind, Findings, PRINCIPALS_MAX, Paths, Preview, Reach,
     },
-    authz::{question::Ownership, ways_in::Opening},
+    authz::ways_in::Opening,
 };
 use model::{Timestamp, UniqueId};
 use node::Node;
 
 use super::{Call, Error, analysis, call::Permission};
-use crate::authz::checker;
 
 pub(crate) const LIST_PRINCIPALS: &str = "writ:ListPrincipalsWithAccess";
 pub(crate) const GET_ACCESS: &str = "writ:GetPrincipalAccess";
@@ -44,19 +43,16 @@ pub(crate) type Holders = (Listing<Holder>, BTreeMap<UniqueId, Timestamp>);
 pub(crate) async fn who_can(
     call: &Call,
     question: &WhoCan,
-    ownership: Ownership,
     token: &str,
 ) -> Result<(Holders, String), Error> {
     call.authorize(&Permission::Account(LIST_PRINCIPALS), token).await?;
-    call.query(|node, ctx| Ok(holders(node, ctx, question, ownership))).await
+    call.query(|node, ctx| Ok(holders(node, ctx, question))).await
 }
 
-fn holders(node: &Node, ctx: &Ctx<'_>, question: &WhoCan, ownership: Ownership) -> Holders {
+fn holders(node: &Node, ctx: &Ctx<'_>, question: &WhoCan) -> Holders {
     let (identity, account) = (node.identity(), ctx.caller.account);
-    let ownership = checker::ownership(node, ownership);
-    let all = identity::who_can(identity, ctx.now, account, question, ownership);
-    let ends =
-        identity::access_ends(identity, (account, ctx.now), (question, ownership), &all.items);
+    let all = identity::who_can(identity, ctx.now, account, question);
+    let ends = identity::access_ends(identity, (account, ctx.now), question, &all.items);
     (all, ends)
 }
 
@@ -66,18 +62,17 @@ fn openings(call: &Call) -> Arc<[Opening]> {
 }
 
 /// [`who_can`], with the ways of the page's other principals.
-pub(crate) async fn who_can_with_paths(
+pub(crate) async fn who_can_paths(
     call: &Call,
     question: &WhoCan,
-    ownership: Ownership,
     token: &str,
 ) -> Result<(Holders, Paths, String), Error> {
     call.authorize(&Permission::Account(LIST_PRINCIPALS), token).await?;
     // One read, so that both parts cover the same principals.
     let started = call.query(|node, ctx| {
         let (identity, account) = (node.identity(), ctx.caller.account);
-        let mut holders = holders(node, ctx, question, ownership);
-        let own = (checker::ownership(node, ownership), &mut holders.0.items);
+        let mut holders = holders(node, ctx, question);
+        let own = &mut holders.0.items;
         let mut reach = Reach::start(identity, (account, ctx.now), question, own);
         reach.iter_mut().for_each(|it| it.account.open(identity, &openings(call)));
         Ok((holders, reach))

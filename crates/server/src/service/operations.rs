@@ -77,7 +77,6 @@ pub(crate) struct Resources {
     pub(crate) keks: Option<Arc<Keks>>,
     /// The certificate of the HTTP listener.
     pub(crate) tls: Option<Arc<ServerCertificate>>,
-    pub(crate) ownership: identity::authz::question::Ownership,
     pub(crate) controls: v1::NodeControls,
     pub(crate) process: Arc<super::status::Process>,
     /// The origin for links to the console.

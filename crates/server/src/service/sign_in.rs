@@ -49,7 +49,6 @@ pub struct SignIn {
     pub(crate) limits: Limits,
     /// `console.url`, or this node's advertised address.
     origin: String,
-    signing_keys: crate::config::SigningKeySettings,
     /// The setting `console.single_sign_on`.
     pub(crate) buttons: Vec<crate::config::SingleSignOn>,
 }
@@ -86,7 +85,6 @@ impl SignIn {
             admission,
             limits,
             origin,
-            signing_keys: config.signing_keys.clone(),
             buttons: config.console.single_sign_on.clone(),
         }
     }

@@ -10,7 +10,7 @@ use crate::status::HEARD_WITHIN_MS;
 const BACKUP_WARNING_DAYS: u64 = 7;
 
 pub(super) fn run(survey: &Survey) -> impl Iterator<Item = Finding> {
-    [islands, inbound, writes, removed, kek, profile, backups, audit, emergency]
+    [islands, inbound, writes, removed, kek, backups, audit, emergency]
         .into_iter()
         .flat_map(|check| check(survey))
 }
@@ -131,15 +131,6 @@ fn kek(survey: &Survey) -> Vec<Finding> {
         check.add(Level::Problem, Some(node), report.kek_error.clone(), action);
     }
     check.or_pass("every writer would find its key after a restart".to_owned())
-}
-
-fn profile(survey: &Survey) -> Vec<Finding> {
-    let mut check = Check::new("profile");
-    if survey.newest_view().is_some_and(|view| view.profile.is_none()) {
-        let detail = "no production profile: leases and limits for replicas are optional";
-        check.add(Level::Warning, None, detail.to_owned(), "run `writ profile set production`");
-    }
-    check.or_pass("production".to_owned())
 }
 
 fn backups(survey: &Survey) -> Vec<Finding> {

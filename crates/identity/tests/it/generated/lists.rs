@@ -3,7 +3,7 @@
 use identity::{
     Page, WhoCan,
     analysis::{FindingKind, Reach, Step},
-    authz::{question::Ownership, ways_in::WayIn},
+    authz::ways_in::WayIn,
     who_can,
 };
 use policy::analysis::Analyzer;
@@ -92,8 +92,8 @@ pub(super) fn paths(store: &Store, action: &str, resource: &str) -> Vec<(String,
         absent_keys: Vec::new(),
         page: Page::default(),
     };
-    let mut holders = who_can(identity, store.now, account, &question, Ownership::Ignored).items;
-    let asked = (Ownership::Ignored, &mut holders);
+    let mut holders = who_can(identity, store.now, account, &question).items;
+    let asked = &mut holders;
     let mut reach = Reach::start(identity, (account, store.now), &question, asked).unwrap();
     reach.account.open(identity, &doors::openings());
     reach.account.read_page(identity);

@@ -1,6 +1,6 @@
 //! Serves the console's pages on findings, and on the principals with an access.
 
-use identity::{analysis::FindingKind, authz::question::Ownership};
+use identity::analysis::FindingKind;
 use model::Timestamp;
 use serde_json::{Value, json};
 use wire::v1;
@@ -12,15 +12,11 @@ use crate::service::{
     error::Kind,
 };
 
-pub(super) async fn who_can(
-    call: Call,
-    fields: [&str; 3],
-    ownership: Ownership,
-) -> Result<Value, Error> {
+pub(super) async fn who_can(call: Call, fields: [&str; 3]) -> Result<Value, Error> {
     let [action, resource, marker] = fields.map(str::to_owned);
     let asked =
         v1::WhoCanRequest { action, resource, marker, with_paths: true, ..Default::default() };
-    let reply = questions::who_can(call, asked.clone(), ownership).await?;
+    let reply = questions::who_can(call, asked.clone()).await?;
     let direct = reply.holders.iter().map(|holder| {
         let only = v1::AccessStep {
             principal: holder.principal.clone(),

@@ -28,7 +28,7 @@ pub(super) async fn answer(
     question: Question<'_>,
     services: &Services,
 ) -> Result<Value, Error> {
-    let (ownership, limits) = (services.checks.configured_ownership(), &services.sign_in.limits);
+    let limits = &services.sign_in.limits;
     let page = |marker: &str, max_items| Page {
         marker: (!marker.is_empty()).then(|| marker.to_owned()),
         max_items,
@@ -65,7 +65,7 @@ pub(super) async fn answer(
             effective(&access::questions::what_can(call, request).await?)
         }
         Question::WhoCan { action, resource, marker } => {
-            analysis::who_can(call, [action, resource, marker], ownership).await?
+            analysis::who_can(call, [action, resource, marker]).await?
         }
         Question::Permission(need) => viewer::permission(&call, need)?,
         Question::UserStates(users) => viewer::user_states(&call, limits, users)?,

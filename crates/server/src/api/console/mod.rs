@@ -12,7 +12,6 @@ mod causes;
 mod csrf;
 mod deletions;
 mod downloads;
-mod forward;
 pub(crate) mod pages;
 mod preview;
 mod render;
@@ -48,7 +47,7 @@ use crate::{
     audit::Audit,
     authn::rate_limits::RateLimits,
     authz::checks::Checks,
-    cluster::{Cluster, writer_client::WriterClient},
+    cluster::Cluster,
     config::Role,
     engine::handle::NotReached,
     service::{call::detached, dispatch::Dispatcher, operations::Resources, sign_in::SignIn},
@@ -83,19 +82,13 @@ pub struct Console {
     services: Arc<Services>,
     templates: Arc<Templates>,
     bodies: Arc<Bodies>,
-    writers: Arc<WriterClient>,
 }
 
 impl Console {
     /// Returns the handler.
     pub fn new(services: Services, limits: Limits) -> Self {
         let bodies = Arc::new(Bodies::new(limits.bodies));
-        Self {
-            services: Arc::new(services),
-            templates: Arc::default(),
-            bodies,
-            writers: Arc::default(),
-        }
+        Self { services: Arc::new(services), templates: Arc::default(), bodies }
     }
 
     /// Returns true if the path belongs to the console.
@@ -131,7 +124,9 @@ impl Console {
         let response = async {
             let body = body?;
             if needs_writer {
-                return self.forward(&visit, body).await;
+                // A stolen replica would see passwords and cookies.
+                let message = "A read replica serves no console. Open the console at a writer.";
+                return Err(Failure::new(403, message));
             }
             let response = run(route?, &mut visit, body).await?;
             let wants_file =

@@ -4,10 +4,6 @@
 use std::sync::Arc;
 
 use crdt::NodeId;
-use futures_util::{
-    StreamExt as _,
-    stream::{self, BoxStream},
-};
 use gateways::proxy::{ProxiedRequest, Reply};
 use http::{HeaderMap, request::Parts};
 use identity::RequestContext;
@@ -21,9 +17,6 @@ use crate::{
     service::{Error, dispatch::Announced},
 };
 
-/// A response, then further parts of its body. An error is the reason why the body ends early.
-pub(crate) type ResponseParts = BoxStream<'static, Result<v1::ConsoleResponse, String>>;
-
 /// Serves an HTTP request that a read replica forwarded.
 #[tonic::async_trait]
 pub(crate) trait ForwardedHandler: Send + Sync {
@@ -31,11 +24,6 @@ pub(crate) trait ForwardedHandler: Send + Sync {
         &self,
         request: v1::ConsoleRequest,
     ) -> Result<v1::ConsoleResponse, Error>;
-
-    /// Serves a request whose response may be too long for one message.
-    async fn stream_forwarded(&self, request: v1::ConsoleRequest) -> Result<ResponseParts, Error> {
-        Ok(stream::iter([Ok(self.serve_forwarded(request).await?)]).boxed())
-    }
 }
 
 /// Serves the AWS calls that other nodes forward: writers' strict calls, and replicas' STS calls.
@@ -82,7 +70,7 @@ pub(crate) fn encode(head: &Parts, context: &RequestContext, body: &[u8]) -> v1:
     }
 }
 
-/// Removes a limited replica's claims about its client, which must not satisfy a policy condition.
+/// Removes a replica's claims about its client, which must not satisfy a policy condition.
 pub(crate) fn drop_client_claims(request: &mut v1::ConsoleRequest) {
     (request.source_ip, request.proxy_ip, request.secure) = Default::default();
 }

@@ -113,10 +113,8 @@ impl GatewaysHttp {
         let gateways::Permission { action, resource, context } = permission;
         let page = Page { marker: search.page.after.clone(), max_items: PRINCIPALS_PER_PAGE_MAX };
         let question = WhoCan { action, resource, context, absent_keys, page };
-        let ownership = self.checks.ownership();
-        let read = |node: &Node| {
-            identity::who_can(node.identity(), clock::wall(), account, &question, ownership)
-        };
+        let read =
+            |node: &Node| identity::who_can(node.identity(), clock::wall(), account, &question);
         let listing = self.checks.read(requester, LIST_PRINCIPALS, read).await?.value;
         let marked = |Holder { arn, unique_id, statements: _ }| {
             // The root user comes first, outside the order of unique ids.

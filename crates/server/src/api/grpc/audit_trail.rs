@@ -10,28 +10,22 @@ use rpc::v1::audit_trail_server::{AuditTrail, AuditTrailServer};
 use tonic::{Request, Response, Status};
 use wire::v1;
 
-use super::{
-    Guard, counted,
-    peer::{key_limit, member},
-};
+use super::{Guard, counted, peer::member};
 use crate::{
     api::edge::forwarded::{ForwardedHandler, drop_client_claims},
     audit::Audit,
-    config::SigningKeySettings,
 };
 
 pub(super) fn server(
     guard: Arc<Guard>,
     lookups: Arc<dyn ForwardedHandler>,
-    signing_keys: SigningKeySettings,
 ) -> AuditTrailServer<Service> {
-    AuditTrailServer::new(Service { guard, lookups, signing_keys })
+    AuditTrailServer::new(Service { guard, lookups })
 }
 
 pub(super) struct Service {
     guard: Arc<Guard>,
     lookups: Arc<dyn ForwardedHandler>,
-    signing_keys: SigningKeySettings,
 }
 
 impl Service {
@@ -68,11 +62,9 @@ impl AuditTrail for Service {
         request: Request<v1::ConsoleRequest>,
     ) -> Result<Response<v1::ConsoleResponse>, Status> {
         counted(&self.guard, "ForwardLookup", async {
-            let is_limited = key_limit(&self.guard, &self.signing_keys, &request)?.is_some();
+            member(&self.guard, &request)?;
             let mut request = request.into_inner();
-            if is_limited {
-                drop_client_claims(&mut request);
-            }
+            drop_client_claims(&mut request);
             self.guard.check_writer()?;
             self.audit()?;
             Ok(self.lookups.serve_forwarded(request).await?)

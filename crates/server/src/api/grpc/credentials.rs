@@ -69,9 +69,6 @@ impl Credentials for Callers {
             Err(error @ Unauthenticated::Region) => {
                 Err(Status::invalid_argument(error.to_string()))
             }
-            Err(error @ Unauthenticated::Service(_)) => {
-                Err(Status::failed_precondition(error.to_string()))
-            }
             // The caller must not learn which of the two is wrong.
             Err(Unauthenticated::InvalidKey | Unauthenticated::Signature(_)) => {
                 Err(Status::unauthenticated("the access key or the signature is not valid"))

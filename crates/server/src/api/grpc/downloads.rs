@@ -1,21 +1,26 @@
-//! `Downloads`: the streams between nodes behind the console's downloads.
+//! `Downloads`: the streams between writers behind the console's downloads.
 //!
 //! **Invariants.** A replica's certificate reads no trail.
 
+use std::sync::Arc;
+
 use aws_api::audit::trail::Lookup;
-use futures_util::{StreamExt as _, TryStreamExt as _, stream::BoxStream};
+use futures_util::{StreamExt as _, stream::BoxStream};
 use model::AccountId;
 use rpc::v1::downloads_server::Downloads;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Status};
 use wire::v1;
 
-use super::{Reply, console::ConsoleCalls, counted, peer::member};
+use super::{Guard, Reply, counted, peer::member};
+
+pub(super) struct TrailExports {
+    pub(super) guard: Arc<Guard>,
+}
 
 #[tonic::async_trait]
-impl Downloads for ConsoleCalls {
+impl Downloads for TrailExports {
     type ExportTrailStream = BoxStream<'static, Result<v1::TrailBatch, Status>>;
-    type ForwardDownloadStream = BoxStream<'static, Result<v1::ConsoleResponse, Status>>;
 
     async fn export_trail(
         &self,
@@ -36,18 +41,6 @@ impl Downloads for ConsoleCalls {
             let busy = || Status::resource_exhausted("too many exports are in progress");
             let batches = searcher.export(account, lookup).ok_or_else(busy)?;
             Ok(ReceiverStream::new(batches).map(Ok).boxed())
-        })
-        .await
-    }
-
-    async fn forward_download(
-        &self,
-        request: Request<v1::ConsoleRequest>,
-    ) -> Reply<Self::ForwardDownloadStream> {
-        counted(&self.guard, "ForwardDownload", async {
-            self.admit(&request)?;
-            let parts = self.console.stream_forwarded(request.into_inner()).await?;
-            Ok(parts.map_err(Status::aborted).boxed())
         })
         .await
     }

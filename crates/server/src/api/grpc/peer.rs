@@ -21,9 +21,8 @@ use wire::{
 
 use super::{Guard, counted, status};
 use crate::{
-    authn::sigv4::{day_keys, is_near},
+    authn::sigv4::{day_keys, is_near, key_limit::KeyLimit},
     cluster::{membership::drain, read_barrier},
-    config::{KeyLimit, SigningKeySettings},
     engine::handle::Core,
     runtime::clock,
     usage::{
@@ -45,13 +44,13 @@ const USE_AGE_MS_MAX: u64 = 86_400_000;
 pub struct Peers {
     guard: Arc<Guard>,
     key_uses: Arc<KeyUses>,
-    pub(super) settings: SigningKeySettings,
+    offline_hours: u64,
 }
 
 impl Peers {
-    /// Returns the service. `settings` decides which keys replicas get.
-    pub fn new(guard: Arc<Guard>, key_uses: Arc<KeyUses>, settings: SigningKeySettings) -> Self {
-        Self { guard, key_uses, settings }
+    /// Returns the service. Replicas get day keys for `offline_hours` ahead.
+    pub fn new(guard: Arc<Guard>, key_uses: Arc<KeyUses>, offline_hours: u64) -> Self {
+        Self { guard, key_uses, offline_hours }
     }
 
     /// Whoever has a certificate of this cluster's CA may ask: it learns only of itself.
@@ -76,7 +75,7 @@ impl Peers {
         &self,
         request: &Request<v1::DeriveSigningKeyRequest>,
     ) -> Result<v1::DeriveSigningKeyReply, Status> {
-        let limit = key_limit(&self.guard, &self.settings, request)?;
+        let limit = self.key_limit(request)?;
         let request = request.get_ref();
         let now = clock::wall();
         if !is_near(&request.date, now) && !day_keys::is_recent(&request.date, now) {
@@ -89,9 +88,8 @@ impl Peers {
             return Err(Status::invalid_argument("`service` is not a valid signing name"));
         }
         let cluster = &self.guard.cluster;
-        let mut reply =
-            derive_as_seen(&cluster.core, request, limit.as_ref(), CATCH_UP_WITHIN).await?;
-        reply.day_keys.take_if(|_| self.settings.offline_hours == 0);
+        let mut reply = derive_as_seen(&cluster.core, request, &limit, CATCH_UP_WITHIN).await?;
+        reply.day_keys.take_if(|_| self.offline_hours == 0);
         reply.s3_keys_shared = cluster.shares_s3_keys();
         Ok(reply)
     }
@@ -103,11 +101,11 @@ impl Peers {
         let v1::DeriveDayKeysRequest { access_key_ids: ids, first_day, seen, profile_epoch } =
             request.get_ref();
         let epoch = self.guard.cluster.rules().0.epoch();
-        let limit = key_limit(&self.guard, &self.settings, request)?;
+        let limit = self.key_limit(request)?;
         if epoch < *profile_epoch {
             return Err(Status::unavailable("this writer has not received the profile yet"));
         }
-        let Some(scopes) = KeyLimit::scopes(limit.as_ref()) else {
+        let Some(scopes) = limit.scopes() else {
             return Ok(v1::DeriveDayKeysReply::default());
         };
         if ids.len() > day_keys::BATCH_MAX {
@@ -118,10 +116,8 @@ impl Peers {
         let decrypt = |node: &Node| -> Vec<_> {
             let secret = |id: &str| key_feed::secret(node.identity(), node.keys(), id);
             let is_granted = |id: &&String| {
-                limit.as_ref().is_none_or(|limit| {
-                    let found = identity::find_key(node.identity(), id);
-                    found.is_some_and(|key| limit.grants_account(key.account))
-                })
+                let found = identity::find_key(node.identity(), id);
+                found.is_some_and(|key| limit.grants_account(key.account))
             };
             ids.iter().filter(is_granted).filter_map(|id| Some((id, secret(id)?))).collect()
         };
@@ -132,8 +128,7 @@ impl Peers {
             core.covers(&seen, CATCH_UP_WITHIN).await.map_err(status)?;
             (secrets, _) = core.answer(decrypt).await.map_err(status)?;
         }
-        let Range { start, end } =
-            day_keys::granted_days(clock::wall(), self.settings.offline_hours);
+        let Range { start, end } = day_keys::granted_days(clock::wall(), self.offline_hours);
         let first_day = start.max(*first_day);
         let keys = secrets
             .iter()
@@ -206,6 +201,17 @@ impl Peers {
         Ok(v1::LeaveReply { durable: Some(transaction::encode_vector(&durable)) })
     }
 
+    /// Returns the limit on the calling member's signing keys.
+    fn key_limit<T>(&self, request: &Request<T>) -> Result<KeyLimit, Status> {
+        self.check_member(request)?;
+        let (cluster, rules) = (&self.guard.cluster, self.guard.cluster.rules());
+        // A new writer replays Raft's log from the start, and may have reached an earlier profile.
+        if rules.0.node(NodeId(cluster.local.node)).is_none() {
+            return Err(Status::unavailable("this node has not received the membership yet"));
+        }
+        Ok(KeyLimit::of(&rules.0))
+    }
+
     /// The member that asks.
     fn check_member<T>(&self, request: &Request<T>) -> Result<RosterEntry, Status> {
         member(&self.guard, request)
@@ -220,20 +226,6 @@ pub(super) fn member<T>(guard: &Guard, request: &Request<T>) -> Result<RosterEnt
     member.filter(|entry| entry.state != NodeState::Removed).ok_or_else(no_member)
 }
 
-/// Returns the limit on the calling member's signing keys, if it has one.
-pub(super) fn key_limit<T>(
-    guard: &Guard,
-    settings: &SigningKeySettings,
-    request: &Request<T>,
-) -> Result<Option<KeyLimit>, Status> {
-    let (member, rules) = (member(guard, request)?, guard.cluster.rules());
-    // A new writer replays Raft's log from the start, and may not have reached the profile.
-    if rules.0.node(NodeId(guard.cluster.local.node)).is_none() {
-        return Err(Status::unavailable("this node has not received the membership yet"));
-    }
-    Ok(settings.limit(&rules.0, &member))
-}
-
 fn queue_full() -> Status {
     Status::resource_exhausted("the usage queue is full")
 }
@@ -243,7 +235,7 @@ fn queue_full() -> Status {
 async fn derive_as_seen(
     core: &Core,
     request: &v1::DeriveSigningKeyRequest,
-    limit: Option<&KeyLimit>,
+    limit: &KeyLimit,
     within: Duration,
 ) -> Result<v1::DeriveSigningKeyReply, Status> {
     let first = core.answer(|node| (derive(node, request, limit), is_hopeless(node, request)));
@@ -268,11 +260,11 @@ fn is_hopeless(node: &Node, request: &v1::DeriveSigningKeyRequest) -> bool {
 fn derive(
     node: &Node,
     request: &v1::DeriveSigningKeyRequest,
-    limit: Option<&KeyLimit>,
+    limit: &KeyLimit,
 ) -> v1::DeriveSigningKeyReply {
     let v1::DeriveSigningKeyRequest { access_key_id, date, region, service, .. } = request;
     let mut reply = v1::DeriveSigningKeyReply {
-        service_refused: limit.is_some_and(|limit| !limit.grants_scope(region, service)),
+        service_refused: !limit.grants_scope(region, service),
         ..Default::default()
     };
     let Opened { account, secret, claims } = match open(node, request) {
@@ -283,10 +275,10 @@ fn derive(
         }
     };
     let key = SigningKey::derive(&secret, date, Scope { region, service });
-    reply.service_refused |= limit.is_some_and(|limit| !limit.grants_account(account));
+    reply.service_refused |= !limit.grants_account(account);
     if !reply.service_refused {
         reply.signing_key = Some(key.bytes().expose().to_vec());
-        if let Some((claims, scopes)) = claims.as_ref().zip(KeyLimit::scopes(limit)) {
+        if let Some((claims, scopes)) = claims.as_ref().zip(limit.scopes()) {
             let days = day_keys::session_days(claims);
             reply.day_keys = Some(day_keys::derive(access_key_id, &secret, days, &scopes));
             reply.scopes = day_keys::encode_scopes(&scopes);
@@ -402,8 +394,12 @@ mod tests {
                 seen: Some(transaction::encode_vector(&seen)),
                 ..Default::default()
             };
-            let reply = derive_as_seen(&running.core, &request, None, Duration::ZERO).await;
-            reply.map(|reply| reply.signing_key.is_some()).map_err(|status| status.code())
+            let limit = KeyLimit::of(&node::ControlState::default());
+            let reply = derive_as_seen(&running.core, &request, &limit, Duration::ZERO).await;
+            let has_key = |reply: v1::DeriveSigningKeyReply| {
+                reply.verification() != Verification::NoCredential
+            };
+            reply.map(has_key).map_err(|status| status.code())
         };
         assert_eq!(check(made.id.as_str(), "", 2).await, Ok(true));
         assert_eq!(check("AKIAIOSFODNN7EXAMPLE", "", 1).await, Ok(false));

@@ -8,8 +8,8 @@ use rpc::{
     v1::{
         access_server::AccessServer, authorization_server::AuthorizationServer,
         backup_server::BackupServer, compliance_server::ComplianceServer,
-        conflicts_server::ConflictsServer, console_server::ConsoleServer,
-        downloads_server::DownloadsServer, member_server::MemberServer, peer_server::PeerServer,
+        conflicts_server::ConflictsServer, downloads_server::DownloadsServer,
+        member_server::MemberServer, peer_server::PeerServer,
         propagation_server::PropagationServer, replication_server::ReplicationServer,
         sequencer_server::SequencerServer,
     },
@@ -26,7 +26,7 @@ use super::{
     Authorizations, Joins, Peers,
     backup::Backups,
     compliance::ComplianceCalls,
-    console::ConsoleCalls,
+    downloads::TrailExports,
     ext_authz::ExtAuthz,
     listener,
     operations::Operations,
@@ -66,7 +66,6 @@ pub(crate) struct Router {
     pub(crate) trusted: Arc<Proxies>,
     pub(crate) discovery: Option<Arc<Discovery>>,
     pub(crate) backups: Option<backup::Source>,
-    pub(crate) console: Arc<dyn ForwardedHandler>,
     pub(crate) lookups: Arc<dyn ForwardedHandler>,
     pub(crate) aws: Arc<dyn AwsHandler>,
 }
@@ -86,13 +85,12 @@ pub(crate) async fn serve(
     stop: Stop,
 ) -> Result<(), Error> {
     let Router { peer, callers, resources, checks, proxies, discovery, .. } = router;
-    let Router { backups, console, lookups, trusted, membership, aws, .. } = router;
+    let Router { backups, lookups, trusted, membership, aws, .. } = router;
     let kek = resources.keks.clone();
     let cluster = &callers.guard.cluster;
     let peers = raft_peers(cluster);
     let own = || Arc::clone(&callers.guard);
     let compliance = ComplianceCalls { guard: own(), controls: resources.controls.clone() };
-    let console = ConsoleCalls { guard: own(), console, signing_keys: peer.settings.clone() };
     let guard = own();
     let operations = tower::layer::layer_fn(move |others| {
         let (guard, resources) = (guard.clone(), resources.clone());
@@ -129,15 +127,14 @@ pub(crate) async fn serve(
         .add_service(for_clients!(AccessServer::new(ClientStreams { guard: own() })))
         .add_service(for_clients!(PropagationServer::new(ClientStreams { guard: own() })))
         .add_service(for_clients!(BackupServer::new(Backups { guard: own(), source: backups })))
-        .add_service(known(super::audit_trail::server(own(), lookups, peer.settings.clone())))
+        .add_service(known(super::audit_trail::server(own(), lookups)))
         .add_service(known(MemberServer::new(membership)))
-        .add_service(known(super::sts::server(own(), aws.clone(), peer.settings.clone())))
+        .add_service(known(super::sts::server(own(), aws.clone())))
         .add_service(known(SequencerServer::new(SequencerCalls { guard: own(), aws })))
         .add_service(known(PeerServer::new(peer)))
         .add_service(known(ComplianceServer::new(compliance)))
         .add_service(for_clients!(ConflictsServer::new(ClientStreams { guard: own() })))
-        .add_service(known(DownloadsServer::new(console.clone())))
-        .add_service(known(ConsoleServer::new(console)));
+        .add_service(known(DownloadsServer::new(TrailExports { guard: own() })));
     let open =
         cluster.core.metrics().connections.get_or_create_owned(&Listener { listener: "grpc" });
     let incoming = listener::admitted(listener, connections_max, cluster.tls().clone(), open);

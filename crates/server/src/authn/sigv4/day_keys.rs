@@ -116,7 +116,6 @@ pub async fn prefetch(authenticator: Arc<Authenticator>, keys_max: usize, mut st
             cluster,
             store,
             keys_max,
-            // The roster epoch also covers the removal of a profile.
             profile_epoch: current.0.shared_epoch(),
             days: 0..0,
             scopes: KeyScopes::default(),
@@ -312,7 +311,8 @@ impl Fetcher<'_> {
         });
         let reply = reply.await?.map_err(FetchError::NoWriter)?;
         self.cluster.note_s3_keys(reply.s3_keys_shared);
-        let v1::Days { start, end } = reply.granted.unwrap_or_default();
+        let v1::Days { start, end } =
+            reply.granted.filter(|_| !reply.scopes.is_empty()).unwrap_or_default();
         Ok((start..end, decode_scopes(reply.scopes), reply.keys))
     }
 }

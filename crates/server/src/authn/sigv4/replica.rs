@@ -109,7 +109,7 @@ impl ReplicaKeys {
         let claims = claims.filter(|claims| claims.access_key_id == signed.access_key_id());
         let claims = claims.ok_or(Unauthenticated::InvalidKey)?;
         let caller = self.session_caller(&claims)?;
-        if let Some(day_keys) = reply.day_keys {
+        if let Some(day_keys) = reply.day_keys.filter(|_| !reply.scopes.is_empty()) {
             let day_keys = day_keys::from_message(day_keys, day_keys::decode_scopes(reply.scopes));
             self.sessions.insert(cache_key, Arc::new(Session { claims, day_keys }));
         }
@@ -157,10 +157,6 @@ impl ReplicaKeys {
         Err(match reply.verification() {
             Verification::Valid => return Ok((None, reply)),
             Verification::WrongSignature => AuthError::SignatureDoesNotMatch.into(),
-            // A writer of an earlier release verifies nothing.
-            Verification::Unspecified if reply.service_refused => {
-                Unauthenticated::Service(message.service.clone())
-            }
             _ if reply.expired => Unauthenticated::Expired,
             Verification::Unspecified | Verification::NoCredential => Unauthenticated::InvalidKey,
         })

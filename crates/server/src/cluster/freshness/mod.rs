@@ -39,7 +39,7 @@ pub(crate) async fn log_changes(cluster: Arc<Cluster>) {
             Service::Fresh => tracing::info!("this node answers checks from a fresh state again"),
             Service::NotStatic => tracing::warn!(
                 "this replica answers checks, but `checks.static` has no effect: run `writ profile \
-                 set production --static-for DURATION`"
+                 set --static-for DURATION`"
             ),
             Service::Static => tracing::info!("this replica is static, and its state is fresh"),
             Service::LastState => {

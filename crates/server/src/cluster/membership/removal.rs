@@ -87,15 +87,15 @@ fn gone(
     Ok(longest.filter(|(_, silence)| *silence > after).map(|(node, _)| node))
 }
 
-/// Whether evicting a member loses no write and, under the profile, leaves no replica serving.
+/// Whether evicting a member loses no write and leaves no replica serving.
 fn is_evictable(cluster: &Cluster, own: &Node, status: &NodeStatus) -> bool {
     let NodeStatus { entry, heard_ms, .. } = status;
     match entry.role {
         Role::Writer => unshared::holder(cluster, own, entry.node).is_none(),
         Role::Replica => {
-            let Some(profile) = own.control().profile() else { return true };
+            let static_ms = own.control().profile().map_or(0, |profile| profile.static_ms);
             let terms = own.control().lease(entry.node);
-            let limit_ms = if terms.is_static { profile.static_ms } else { terms.promised_ms };
+            let limit_ms = if terms.is_static { static_ms } else { terms.promised_ms };
             entry.state == NodeState::Joining || (1..*heard_ms).contains(&limit_ms)
         }
     }

@@ -14,7 +14,7 @@ use crate::{
             MembershipError, activation, admission, departure, drain, fence, lease, location,
             removal, replacement, unshared,
         },
-        name_claims, streams,
+        name_claims, profile, streams,
     },
     commands::dev::switch,
     config::{Config, Role},
@@ -51,6 +51,9 @@ pub(super) fn spawn(
     tasks.spawn("staying", done(drain::stay(Arc::clone(cluster), stop.clone())));
     tasks.spawn("names", done(name_claims::claim(Arc::clone(cluster), stop.clone())));
     tasks.spawn("lease", done(lease::record(Arc::clone(cluster), stop.clone())));
+    let (settings, own_lease_ms) = (config.profile.clone(), config.checks.lease_ms);
+    let followed = profile::follow(cluster.clone(), settings, own_lease_ms, stop.clone());
+    tasks.spawn("profile", fallible(followed));
     tasks.spawn("stranding", done(replacement::leave_when_stranded(cluster.clone(), stop.clone())));
     let addresses = (config.grpc_address(), config.aws_address());
     tasks.spawn(

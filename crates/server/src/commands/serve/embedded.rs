@@ -177,7 +177,7 @@ fn configure(account: &str, settings: &str) -> Result<(Config, Host, AccountId),
         return Err(wrong(&NO_HTTP));
     }
     (config.node.role, config.advertise.aws) = (Role::Replica, Some(String::new()));
-    // With day keys, the application could sign as any access key.
+    // With day keys, the application could sign for the profile's services as any access key.
     if !is_set("signing_keys", "keys_max") {
         config.signing_keys.keys_max = 0;
     }

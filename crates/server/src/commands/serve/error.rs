@@ -37,6 +37,9 @@ pub enum ServerError {
     /// The cluster removed this node, which has seeds.
     #[error("this node was removed: restart a read replica, or give a writer an empty directory")]
     Removed,
+    /// The `[profile]` settings would have no effect.
+    #[error(transparent)]
+    Profile(#[from] crate::cluster::profile::Ignored),
     /// Signals.
     #[error("cannot listen for signals: {0}")]
     Signal(std::io::Error),

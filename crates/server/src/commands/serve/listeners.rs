@@ -156,7 +156,7 @@ impl Listeners {
         let services =
             Services::start(tasks, started, federation, (config, self.host), limits, stop);
         let (console, resources) = services.console(config, limits, self.http.certificate.clone());
-        let router = services.grpc(config, console.clone(), resources.clone());
+        let router = services.grpc(config, resources.clone());
         let grpc = router::serve(self.grpc, router, self.budget.grpc, stop.clone());
         tasks.spawn("gRPC listener", async { grpc.await.map_err(ServerError::Grpc) });
 

@@ -93,7 +93,6 @@ impl Services {
         tasks.spawn("key uses", done(key_uses::note(cluster.clone(), keys.clone(), stop.clone())));
         let recorded = service_uses::note(cluster.clone(), services.clone(), stop.clone());
         tasks.spawn("service uses", done(recorded));
-        cluster.note_s3_keys(config.signing_keys.shares_s3_keys());
         let rate_limits = RateLimits::new(&config.rate_limits, metrics);
         let authenticator = Arc::new(
             Authenticator::new(cluster.clone(), keys.clone()).with_rate_limits(rate_limits),
@@ -127,7 +126,7 @@ impl Services {
             tasks.spawn("decision log", done(writer.run(stop.clone())));
             log
         });
-        let mut checker = Checker::new(cache, services).with_settings(&config.checks);
+        let mut checker = Checker::new(cache, services);
         cluster.core.set_profile_cache(checker.cache.clone());
         if let Host::Application { account, .. } = host {
             checker = checker.for_application(account);
@@ -144,8 +143,8 @@ impl Services {
         Self { started, keys, callers, dispatcher, aws: aws.into(), checks, proxies }
     }
 
-    /// Both listeners serve the console, because read replicas forward its requests over gRPC.
-    /// `tls` is the certificate of the HTTP listener.
+    /// Returns the console, and the resources that it shares with the operations. `tls`
+    /// is the certificate of the HTTP listener.
     pub(super) fn console(
         &self,
         config: &Config,
@@ -158,7 +157,6 @@ impl Services {
             dispatcher: self.dispatcher.clone(),
             keks: self.started.kek.clone(),
             tls,
-            ownership: self.checks.configured_ownership(),
             controls: node_controls::configured(config),
             process: Arc::new(self.process(config)),
             console_origin: sign_in.origin().to_owned(),
@@ -189,12 +187,7 @@ impl Services {
         status::Process { config: Arc::new(config.clone()), scrape, s3_faults }
     }
 
-    pub(super) fn grpc(
-        &self,
-        config: &Config,
-        console: Console,
-        resources: Arc<Resources>,
-    ) -> Router {
+    pub(super) fn grpc(&self, config: &Config, resources: Arc<Resources>) -> Router {
         let Started { cluster, kek, discovery, store, .. } = &self.started;
         let source = |kek| backup::Source { cluster: cluster.clone(), store: store.clone(), kek };
         Router {
@@ -206,14 +199,13 @@ impl Services {
             peer: Peers::new(
                 self.callers.guard.clone(),
                 self.keys.clone(),
-                config.signing_keys.clone(),
+                config.signing_keys.offline_hours,
             ),
             callers: self.callers.clone(),
             resources,
             checks: self.checks.clone(),
             proxies: self.proxies.clone(),
             trusted: Arc::new(Proxies::of(config)),
-            console: Arc::new(console),
             lookups: Arc::new(ForwardedLookups(self.callers.clone())),
             aws: self.aws.clone(),
             discovery: discovery.clone(),

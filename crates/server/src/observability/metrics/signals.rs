@@ -28,7 +28,6 @@ pub(crate) struct Signals {
     pub(crate) stalled: Family<StalledPart, Count>,
     pub(crate) draining: Count,
     pub(crate) kek_missing: Count,
-    pub(crate) profile_missing: Count,
     pub(crate) may_still_serve: Count,
     pub(crate) removed_writers: Count,
     pub(crate) emergency: Count,
@@ -67,7 +66,6 @@ impl Signals {
         add(r, "stalled", "1: this part of the node makes no progress", &self.stalled);
         add(r, "draining", "1: the operator has drained the node", &self.draining);
         add(r, "kek_missing", "1: a restart would not find the KEK", &self.kek_missing);
-        add(r, "profile_missing", "1: the production profile is off", &self.profile_missing);
         let help = "Removed replicas that may still serve";
         add(r, "removed_replicas_unconfirmed", help, &self.may_still_serve);
         let help = "Removed writers that may still serve";

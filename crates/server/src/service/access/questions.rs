@@ -5,7 +5,6 @@ use std::time::{Duration, Instant};
 use identity::{
     Holder, PRINCIPALS_PER_PAGE_MAX, Page, WhoCan,
     analysis::{EffectiveAccess, Gaps, Path, Share, Step},
-    authz::question::Ownership,
     sts::web_identity::bearer::ANONYMOUS,
 };
 use policy::analysis::ANALYSIS_STEPS_MAX;
@@ -31,7 +30,6 @@ const SEARCH_STEPS_MAX: u64 = 4 * ANALYSIS_STEPS_MAX;
 pub(crate) async fn who_can(
     call: Call,
     message: v1::WhoCanRequest,
-    ownership: Ownership,
 ) -> Result<v1::WhoCanReply, Error> {
     let v1::WhoCanRequest {
         action,
@@ -46,11 +44,10 @@ pub(crate) async fn who_can(
     let (context, page) = (pairs(context), page(max_items, marker)?);
     let question = WhoCan { action, resource, context, absent_keys: Vec::new(), page };
     let ((listing, ends), paths, in_part, gaps, consistency_token) = if with_paths {
-        let (listing, paths, token) =
-            access::who_can_with_paths(&call, &question, ownership, &token).await?;
+        let (listing, paths, token) = access::who_can_paths(&call, &question, &token).await?;
         (listing, paths.found, paths.in_part, Some(gaps(paths.gaps)), token)
     } else {
-        let (listing, token) = access::who_can(&call, &question, ownership, &token).await?;
+        let (listing, token) = access::who_can(&call, &question, &token).await?;
         (listing, Vec::new(), Default::default(), None, token)
     };
     let path = |Path { principal, unique_id, steps }| v1::AccessPath {

@@ -1,4 +1,4 @@
-//! Switches the cluster's profile.
+//! Changes the cluster's profile.
 
 use std::time::Duration;
 
@@ -21,10 +21,10 @@ pub(crate) async fn set(
     call: Call,
     request: v1::SetProfile,
 ) -> Result<v1::SetClusterProfileReply, Error> {
-    let fault = request.profile.as_ref().and_then(profile_fault);
-    let parameters = match &request.profile {
-        None => json!({ "name": "compatible" }),
-        Some(_) if fault.is_some() => json!({ "name": "production" }),
+    let lacking = "`profile` is required: every cluster has the profile `production`";
+    let fault = request.profile.as_ref().map_or(Some(lacking), profile_fault);
+    let parameters = match request.profile.as_ref().filter(|_| fault.is_none()) {
+        None => json!({ "name": "production" }),
         Some(profile) => json!({
             "name": "production",
             "leaseMs": profile.lease_ms,
@@ -48,9 +48,6 @@ async fn switch(
 ) -> Result<v1::SetClusterProfileReply, Error> {
     check_writer(cluster)?;
     let (core, before) = (&cluster.core, cluster.rules());
-    if !before.0.supports_profile(request.profile.as_ref()) {
-        return Err(Error::precondition("upgrade every node before you set a profile like this"));
-    }
     let terms = |profile: &v1::Profile| v1::Profile { epoch: 0, ..profile.clone() };
     let wanted = request.profile.as_ref().map(terms);
     control::propose(&cluster.control, Command::SetProfile(request)).await?;

@@ -140,7 +140,7 @@ async fn wait(
     let started = Instant::now();
     let vector = cluster.core.peek(|node| node.open_token(token))?;
     let vector = vector.map_err(|error| ApiError::service_unavailable(error.to_string()))?;
-    let lease_ms = cluster.rules().0.profile().map_or(0, |profile| profile.lease_ms);
+    let lease_ms = cluster.rules().0.lease_ms();
     let timeout = timeout.max(Duration::from_millis(lease_ms) + AFTER_LEASE);
     let stage = Stage::Visible;
     let wait = cluster.core.wait(WaitRequest { token: vector, scope, stage, timeout }).await?;

@@ -15,7 +15,7 @@ const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
 const CHECKS: &str = include_str!("../../../../../proto/checks.openapi.json");
 /// The services and methods that only nodes call.
 const OF_NODES: &str = "AuditTrail Discovery Fleet Join Member Peer Raft Renewal Replication \
-    Downloads Sequencer Sts Compliance.GetNodeControls Console.Forward";
+    Downloads Sequencer Sts Compliance.GetNodeControls";
 const PAGE_HEAD: &str = "\
 # Operations
 

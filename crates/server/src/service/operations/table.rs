@@ -166,7 +166,7 @@ operations! { |call, request, node|
         Change, OperationsKey, "writ:ResolveConflict", unary(causes::resolve(call, request));
 
     Access.WhoCan(WhoCanRequest) -> WhoCanReply, Read, OperationsKey,
-        "writ:ListPrincipalsWithAccess", unary(questions::who_can(call, request, node.ownership));
+        "writ:ListPrincipalsWithAccess", unary(questions::who_can(call, request));
     Access.WhatCan(WhatCanRequest) -> WhatCanReply, Read, OperationsKey,
         "writ:GetPrincipalAccess", unary(questions::what_can(call, request));
     Access.CompareAccess(CompareAccessRequest) -> CompareAccessReply, Read, OperationsKey,

@@ -235,10 +235,8 @@ impl SignIn {
         let address = address.replace("localhost:", "127.0.0.1:");
         let is_advertised = self.read(|node| {
             // A replica can advertise any address.
-            let mut members = node
-                .control()
-                .present()
-                .filter(|member| self.signing_keys.limit(node.control(), member).is_none());
+            let mut members =
+                node.control().present().filter(|member| member.role == node::Role::Writer);
             members.any(|member| member.aws_address.replace("localhost:", "127.0.0.1:") == address)
         });
         if is_advertised.await? || origin == self.origin {

@@ -39,9 +39,6 @@ pub(crate) fn refresh_gauges(cluster: &Cluster) {
     let gauges = &cluster.core.metrics().signals;
     gauges.clock.set(Duration::from_millis(clock::wall().ms()).as_secs_f64());
     let _stopping = cluster.core.peek(|node| {
-        let control = node.control();
-        let is_known = !control.cluster_id().is_empty();
-        gauges.profile_missing.set(u64::from(is_known && control.profile().is_none()));
         let removed = |role| node.may_still_serve().filter(|it| it.role == role).count() as u64;
         gauges.may_still_serve.set(removed(Role::Replica));
         gauges.removed_writers.set(removed(Role::Writer));
