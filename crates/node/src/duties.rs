@@ -2,7 +2,8 @@
 //! barriers. The server and the simulator only choose when to ask, and deliver the commands.
 //!
 //! **Invariants.** Only the leader activates nodes, records stops and proposes barriers. Every node
-//! times the leases of removed nodes, so that a new leader need not start again.
+//! times the leases of removed nodes, so that a new leader need not start again. Below the floor,
+//! no node is activated and no barrier is proposed.
 //!
 //! **Must not know:** how the leader is elected, how a command reaches it.
 
@@ -35,7 +36,7 @@ impl Duties {
         node: &Node,
         leader: Option<NodeId>,
     ) -> Vec<v1::ActivateNode> {
-        if leader != Some(node.id()) {
+        if leader != Some(node.id()) || node.control().check_floor().is_err() {
             // A target from an earlier term as the leader would be too easy to reach.
             self.joining = Joining::default();
             return Vec::new();
@@ -80,6 +81,7 @@ impl Duties {
     /// Returns the next garbage-collection barrier.
     pub fn barrier(&mut self, node: &Node, leader: Option<NodeId>) -> Option<v1::AdvanceBarrier> {
         leader.filter(|leader| *leader == node.id())?;
+        node.control().check_floor().ok()?;
         node.barrier_to_propose(&mut self.waiting)
     }
 }

@@ -377,6 +377,9 @@ pub enum Refusal {
     /// Others have transactions of this node that it lacks: it must join as a new node.
     #[error("this node's log was cut off")]
     CutOff,
+    /// The cluster's upgrade has not reached the floor.
+    #[error(transparent)]
+    BelowFloor(#[from] crate::BelowFloor),
     /// Some member's version does not know yet what the change says.
     #[error("not every node supports this yet: finish the cluster's upgrade first")]
     FeatureLevel,

@@ -16,6 +16,7 @@ mod control_input;
 mod durable;
 mod duties;
 pub mod feed;
+mod floor;
 mod frame;
 mod freshness;
 mod history;
@@ -36,6 +37,7 @@ mod unshared;
 
 pub use control::{ControlState, NodeState, Role, RosterEntry};
 pub use duties::Duties;
+pub use floor::BelowFloor;
 pub use frame::Received;
 pub use freshness::{FreshnessLimits, Stale};
 #[doc(hidden)]

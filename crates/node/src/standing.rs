@@ -26,13 +26,14 @@ impl Node {
     }
 
     /// Whether this node may answer: it has joined, caught up, is not fenced, its state is not
-    /// being mended and its version knows what the state says.
+    /// being mended, and the cluster's feature level is one that this version serves.
     pub fn serves(&self) -> bool {
         let own = self.control.node(self.me);
         self.fence.is_none()
             && !self.is_mending()
             && !self.is_stranded()
             && !self.is_outdated()
+            && self.control.check_floor().is_ok()
             && !self.is_newcomer()
             && own.is_some_and(|own| own.state == NodeState::Active)
     }
@@ -107,6 +108,13 @@ impl Node {
 
     /// Whether this node may make transactions.
     pub(crate) fn may_write(&self) -> Result<(), Refusal> {
+        self.may_take_over()?;
+        Ok(self.control.check_floor()?)
+    }
+
+    /// Whether this node may take over a lost writer's transactions. That works below the floor,
+    /// because it precedes the writer's removal.
+    pub(crate) fn may_take_over(&self) -> Result<(), Refusal> {
         if self.role == Role::Replica {
             return Err(Refusal::NotAWriter { writer: self.some_writer() });
         }

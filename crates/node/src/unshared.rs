@@ -61,7 +61,7 @@ impl Node {
         now: Timestamp,
         transactions: Vec<Vec<u8>>,
     ) -> Vec<replication::Effect<Transaction>> {
-        if self.may_write().is_err() {
+        if self.may_take_over().is_err() {
             return Vec::new();
         }
         let items = transactions.into_iter().map_while(|bytes| frame::item(bytes).ok());

@@ -168,6 +168,21 @@ fn a_node_is_not_level_with_a_writer_whose_roster_is_newer() {
 
 /// The others may use by now what the version before knew, and it has not heard.
 #[test]
+fn a_node_serves_only_from_the_floor() {
+    let mut world = World::new(6);
+    world.settle(500);
+    let mut state = world.node(0).control().to_message();
+    let mut node = node::Node::new(id(0), "sim".into(), node::Role::Writer);
+    let serves_at = |level| {
+        (state.epoch, state.feature_level) = (state.epoch + 1, level);
+        let control = Input::Control { state: Box::new(state.clone()), data_keys: Vec::new() };
+        node.handle(world.clock(0), control);
+        node.serves()
+    };
+    assert_eq!([1, 4, 5].map(serves_at), [false, false, true]);
+}
+
+#[test]
 fn who_went_back_to_an_older_version_serves_once_the_cluster_knows() {
     let mut world = World::new(6);
     world.settle(500);

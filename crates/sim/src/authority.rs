@@ -16,18 +16,13 @@ pub(crate) struct Authority {
     newest: ControlState,
     versions: Vec<ControlState>,
     certificates: u64,
-    has_profile: bool,
 }
 
 impl Authority {
     /// A cluster of one writer, the node with the id 1.
-    pub(crate) fn new(release: Release, has_profile: bool) -> Self {
-        let mut authority = Self {
-            newest: ControlState::default(),
-            versions: Vec::new(),
-            certificates: 0,
-            has_profile,
-        };
+    pub(crate) fn new(release: Release) -> Self {
+        let mut authority =
+            Self { newest: ControlState::default(), versions: Vec::new(), certificates: 0 };
         let data_key = v1::DataKey { id: 1, nonce: Vec::new(), sealed_key: Vec::new() };
         let key_ring =
             v1::KeyRing { data_keys: vec![data_key], token_mac_key: vec![7; 32], current: 1 };
@@ -52,7 +47,7 @@ impl Authority {
             region: format!("r{}", self.certificates % 2),
             grpc_address: format!("host{}:1", self.certificates),
             certificate: format!("{:064x}", self.certificates),
-            feature_level: release.features_in(self.has_profile).level,
+            feature_level: release.features().level,
             ..v1::RosterEntry::default()
         }
     }
@@ -112,7 +107,7 @@ impl Authority {
             node: node.0,
             grpc_address: entry.grpc_address.clone(),
             aws_address: entry.aws_address.clone(),
-            feature_level: release.features_in(self.has_profile).level,
+            feature_level: release.features().level,
         }));
         matches!(reply, Some(Reply::Done(_)))
     }

@@ -69,25 +69,18 @@ pub struct Host {
     pub(crate) lease_ms: Option<u64>,
     /// The terms that the node has proposed, from the oldest to the newest.
     pub(crate) proposed_leases: Vec<v1::Lease>,
-    has_profile: bool,
     ahead_ms: u64,
     shown_ms: u64,
     shown_at_ms: u64,
 }
 
 impl Host {
-    pub(crate) fn new(
-        id: NodeId,
-        role: Role,
-        release: Release,
-        has_profile: bool,
-        ahead_ms: u64,
-    ) -> Self {
+    pub(crate) fn new(id: NodeId, role: Role, release: Release, ahead_ms: u64) -> Self {
         Self {
             id,
             role,
             release,
-            told_level: release.features_in(has_profile).level,
+            told_level: release.features().level,
             is_newcomer: false,
             node: None,
             disk: Disk::new(),
@@ -108,7 +101,6 @@ impl Host {
             raft_link: RaftLink::Network,
             lease_ms: None,
             proposed_leases: Vec::new(),
-            has_profile,
             ahead_ms,
             shown_ms: 0,
             shown_at_ms: 0,
@@ -116,7 +108,7 @@ impl Host {
     }
 
     pub(crate) fn features(&self) -> identity::Features {
-        self.release.features_in(self.has_profile)
+        self.release.features()
     }
 
     /// What the node would be if it started from its disk.

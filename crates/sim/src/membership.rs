@@ -75,9 +75,7 @@ impl World {
             let removed = own.is_some_and(|own| own.state == NodeState::Removed);
             // Raft stops sending to a member that it removes; whether the last entry came is luck.
             let host = &self.hosts[at];
-            let is_in_raft = host.role == Role::Writer
-                || host.raft_link != RaftLink::Network
-                || !self.authority.newest().has_fleet();
+            let is_in_raft = host.role == Role::Writer || host.raft_link != RaftLink::Network;
             if host.version < newest && is_in_raft && (!removed || self.rng.percent(10)) {
                 self.tell_control(at, newest);
             }
@@ -245,7 +243,6 @@ impl World {
         if let Some(version) = version.filter(|version| *version >= host.version)
             && host.role == Role::Replica
             && host.raft_link != RaftLink::Lagging
-            && self.authority.version(version).has_fleet()
         {
             self.tell_control(at, version);
         }
@@ -257,7 +254,7 @@ impl World {
         let Some(node) = &host.node else { return };
         let (mut state, is_restart) =
             (self.authority.version(version), node.control().epoch() == 0);
-        if host.role == Role::Replica && state.has_fleet() {
+        if host.role == Role::Replica {
             let (views, with_fleet) = (Views::new(&state, None), node.wants_fleet(clock));
             let Some(view) = views.of(host.id, with_fleet) else { return };
             let is_saved = |it: &&ControlState| {

@@ -1,6 +1,4 @@
 //! Runs under the production profile, with one of the operator's choices for outages.
-//!
-//! In these runs the older release has feature level 3, and the newer one has the current level.
 
 use clap::ValueEnum;
 use node::FreshnessLimits;

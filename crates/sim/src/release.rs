@@ -6,8 +6,7 @@
 //!
 //! **Must not know:** which host runs which.
 
-use identity::Features;
-use node::control::PROFILE_LEVEL;
+use identity::{FEATURE_LEVEL, Features};
 use serde::{Deserialize, Serialize};
 
 /// The tag of permissions boundaries; tags are for ever.
@@ -26,18 +25,9 @@ impl Release {
     /// What it knows of fields.
     pub fn features(self) -> Features {
         let level = match self {
-            Self::Older => 1,
-            Self::Newer => 2,
+            Self::Older => Features::FLOOR,
+            Self::Newer => FEATURE_LEVEL,
         };
-        Features { level, since: &[(BOUNDARY, 2)] }
-    }
-
-    /// As [`Self::features`]. A run with the production profile needs the newest feature levels.
-    pub(crate) fn features_in(self, has_profile: bool) -> Features {
-        match self {
-            _ if !has_profile => self.features(),
-            Self::Older => Features { level: PROFILE_LEVEL, ..Features::default() },
-            Self::Newer => Features::default(),
-        }
+        Features { level, since: &[(BOUNDARY, FEATURE_LEVEL)] }
     }
 }

@@ -98,7 +98,7 @@ impl World {
             choice: None,
             profile_lease_ms: None,
             hosts: Vec::new(),
-            authority: Authority::new(plan.setting.release, has_profile),
+            authority: Authority::new(plan.setting.release),
             network: Network::default(),
             tickets: 0,
             waits: BTreeMap::new(),
@@ -331,7 +331,7 @@ impl World {
     pub(crate) fn add_host(&mut self, id: NodeId, role: Role, release: Release) {
         let ahead_ms = self.rng.below(2 * crate::plan::DAY_MS);
         let at = self.hosts.len();
-        let mut host = Host::new(id, role, release, self.has_profile, ahead_ms);
+        let mut host = Host::new(id, role, release, ahead_ms);
         host.version = self.authority.count() - 1;
         self.hosts.push(host);
         self.later(0, Event::Start { at });

@@ -53,6 +53,9 @@ impl Default for Features {
 }
 
 impl Features {
+    /// The lowest feature level at which a node serves. It opens the data of every level.
+    pub const FLOOR: u32 = 5;
+
     /// The feature level that a cluster must have for a write's key and value.
     pub fn level_of_write(&self, write @ Write { key, value }: &Write) -> u32 {
         let is_policy = of(key).document() == Some(DocumentKind::Identity);

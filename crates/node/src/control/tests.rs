@@ -143,6 +143,21 @@ fn init(cluster_id: &str) -> v1::InitCluster {
 }
 
 #[test]
+fn a_lost_member_keeps_the_cluster_below_the_floor_until_its_removal() {
+    let mut state = ControlState::default();
+    assert_eq!(state.check_floor(), Ok(()));
+    for line in ["init c", "token a replica 100", "add a 2 replica 1 4", "update 1 host0:1 6"] {
+        state.apply(&command(line));
+    }
+    assert_eq!(state.check_floor(), Err(crate::BelowFloor(4)));
+    for line in ["update 2 host2:1 5", "remove 2"] {
+        let mut state = state.clone();
+        state.apply(&command(line));
+        assert_eq!(state.check_floor(), Ok(()), "{line}");
+    }
+}
+
+#[test]
 fn features_are_used_once_every_member_knows_them_and_from_then_on() {
     check(
         "init c

@@ -100,6 +100,7 @@ fn control() -> ControlState {
         region: format!("r{}", index % 2),
         grpc_address: format!("host{index}:1"),
         certificate: index.to_string().repeat(64),
+        feature_level: identity::FEATURE_LEVEL,
         ..v1::RosterEntry::default()
     };
     let data_key = v1::DataKey { id: 1, nonce: Vec::new(), sealed_key: Vec::new() };

@@ -44,6 +44,9 @@ pub enum NoAnswer {
     /// Its state may lack what waits have vouched for, or be wrong ([`node::Node::serves`]).
     #[error("this node is not serving: it is joining, under repair, outdated or removed")]
     NotServing,
+    /// The cluster's upgrade has not reached the floor.
+    #[error(transparent)]
+    BelowFloor(#[from] node::BelowFloor),
     /// The node is past its staleness bound, or has no serving lease.
     #[error(transparent)]
     Stale(#[from] node::Stale),

@@ -18,7 +18,7 @@ use serde_json::Value;
 use tracing::Instrument as _;
 use wire::v1::ControlRefusal;
 
-use super::{Error, dispatch::REACH_WITHIN};
+use super::{Error, admin::members::REMOVE_NODE, dispatch::REACH_WITHIN};
 use crate::{
     audit::{
         Audit, Recording,
@@ -330,11 +330,20 @@ impl Call {
             recording => recording?,
         };
         let begun = Begun { service, recording };
-        if let Err(error) = self.authorize(&permission, &token).await {
+        let authorized = self.authorize(&permission, &token).await;
+        if let Err(error) = authorized.and_then(|()| self.check_floor(&permission, effect)) {
             self.end(begun, Some(&error)).await;
             return Err(error);
         }
         Ok(begun)
+    }
+
+    /// Below the floor, the only change is the removal of a node, by which the level can rise.
+    fn check_floor(&self, permission: &Permission, effect: Effect) -> Result<(), Error> {
+        if matches!(effect, Effect::Read) || permission.action() == Some(REMOVE_NODE) {
+            return Ok(());
+        }
+        self.guard.cluster.rules().0.check_floor().map_err(Error::unavailable)
     }
 
     async fn end(&self, Begun { service, recording }: Begun, error: Option<&Error>) {

@@ -116,6 +116,7 @@ impl Error {
             | Refusal::Leaving
             | Refusal::Removed
             | Refusal::CutOff
+            | Refusal::BelowFloor(_)
             | Refusal::FeatureLevel => return Self::unavailable(message),
             Refusal::NotAWriter { writer } => {
                 message.extend(writer.iter().map(|writer| format!(": ask {}", address(writer))));

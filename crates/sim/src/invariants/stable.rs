@@ -67,7 +67,7 @@ impl Invariant for Stable {
         if view.hosts[*at].id == dot.actor {
             self.made.insert((dot.actor, dot.counter), transaction.deps.clone());
         }
-        let is_outside = view.control.has_fleet() && view.hosts[*at].role == Role::Replica;
+        let is_outside = view.hosts[*at].role == Role::Replica;
         let collected = self.seen.get(at).map_or(0, |(collected, _)| *collected);
         let barrier = if is_outside { self.barriers.get(&collected) } else { Some(newest) };
         // A removed node that has not heard of its removal goes on alone.

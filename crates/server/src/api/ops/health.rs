@@ -26,6 +26,7 @@ pub(crate) fn conditions(
     let poisoned = missing(store.poisoned(), "the store failed");
     let failing = audit.is_some_and(Audit::is_failing);
     let is_stranded = cluster.core.peek(node::Node::is_stranded).unwrap_or(false);
+    let below_floor = cluster.core.peek(|node| node.control().check_floor().err()).ok().flatten();
     let (control, member, state) = match cluster.core.peek(|node| {
         let own = node.control().node(node.id());
         let unknown = node.control().cluster_id().is_empty();
@@ -42,6 +43,7 @@ pub(crate) fn conditions(
                 _ if fence.is_some() => fence.map(|fence| fence.to_string()),
                 _ if is_stranded => Some("stranded: join as a new node".to_owned()),
                 _ if outdated => Some("below the cluster's feature level: upgrade".to_owned()),
+                _ if below_floor.is_some() => below_floor.map(|cause| cause.to_string()),
                 Some((node::NodeState::Active, false)) => None,
                 Some((node::NodeState::Joining | node::NodeState::Active, _)) => {
                     Some("joining, not caught up".to_owned())

@@ -23,6 +23,7 @@ impl Core {
     pub fn check_serving(&self, node: &Node) -> Result<(), NoAnswer> {
         self.check_progress()?;
         if !node.serves() {
+            node.control().check_floor()?;
             return Err(NoAnswer::NotServing);
         }
         Ok(node.check_fresh_to_serve(self.now())?)

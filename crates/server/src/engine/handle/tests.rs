@@ -58,6 +58,7 @@ fn writer(node: u32) -> v1::RosterEntry {
         region: "local".to_owned(),
         grpc_address: "h:1".to_owned(),
         certificate: format!("{node:064x}"),
+        feature_level: identity::FEATURE_LEVEL,
         ..v1::RosterEntry::default()
     }
 }

@@ -35,7 +35,7 @@ const DRAINS_MAX: usize = 5;
 const GO_ON_WITHIN: Duration = Duration::from_secs(5);
 /// How long a connected node may take to report that it has stopped.
 const REPORT_WITHIN: Duration = Duration::from_secs(3);
-pub(super) const REMOVE_NODE: &str = "writ:RemoveNode";
+pub(in crate::service) const REMOVE_NODE: &str = "writ:RemoveNode";
 const CREATE_TOKEN: &str = "writ:CreateJoinToken";
 /// The start of every join token, so that people and secret scanners recognize one.
 pub(crate) const TOKEN_PREFIX: &str = "writ-join-";
@@ -75,6 +75,7 @@ pub(crate) async fn remove_node(
 /// member.
 pub(crate) async fn record_join(guard: &Guard, hash: &TokenHash) -> Result<Vec<u8>, Error> {
     let rules = guard.cluster.rules();
+    rules.0.check_floor().map_err(Error::unavailable)?;
     let token = rules.0.token_authority(hash).to_vec();
     let Some(account) = rules.0.first_account().filter(|_| !token.is_empty()) else {
         return Ok(Vec::new());
