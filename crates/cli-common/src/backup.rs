@@ -3,7 +3,7 @@
 //! **Must not know:** the backup format, where the file is saved.
 
 use rpc::v1::backup_client::BackupClient;
-use tonic::{Code, Status, Streaming};
+use tonic::Streaming;
 use wire::v1;
 
 use crate::{Admin, Environment, Error, admin};
@@ -18,12 +18,5 @@ pub async fn request_backup(
     environment: &Environment,
 ) -> Result<Streaming<v1::CreateBackupReply>, Error> {
     let mut client = BackupClient::new(admin::caller(admin, environment, None).await?);
-    match client.create_backup(request).await {
-        Ok(reply) => Ok(reply.into_inner()),
-        Err(status) if status.code() == Code::Unimplemented => {
-            let message = "this node's version cannot make backups: upgrade it";
-            Err(Error::Refused(Status::unimplemented(message)))
-        }
-        Err(status) => Err(Error::Refused(status)),
-    }
+    Ok(client.create_backup(request).await.map_err(Error::Refused)?.into_inner())
 }

@@ -7,8 +7,7 @@ use rpc::{json::to_value, v1::member_client::MemberClient};
 use wire::v1;
 
 use crate::{
-    Admin, Common, Environment, Error, Exit, Output, admin, emergency::refused, options::Format,
-    session::request,
+    Admin, Common, Environment, Error, Exit, Output, admin, options::Format, session::request,
 };
 
 /// The options of `writ node drain`.
@@ -35,7 +34,7 @@ pub(crate) async fn run(
 ) -> Result<Exit, Error> {
     let admin = Admin { common: Common { endpoint: Some(endpoint) }, as_node: Some(data_dir) };
     let mut client = MemberClient::new(admin::caller(&admin, environment, None).await?);
-    let reply = client.drain(request(v1::DrainRequest { resume })).await.map_err(refused)?;
+    let reply = client.drain(request(v1::DrainRequest { resume })).await.map_err(Error::Refused)?;
     let reply @ v1::DrainReply { node, leads } = reply.into_inner();
     let text = if resume {
         format!("node {node} is back in rotation\n")

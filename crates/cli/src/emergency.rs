@@ -5,7 +5,6 @@ use std::path::PathBuf;
 use clap::Args;
 use model::Timestamp;
 use rpc::{json::to_value, v1::member_client::MemberClient};
-use tonic::{Code, Status};
 use wire::v1;
 
 use crate::{
@@ -46,7 +45,7 @@ pub(crate) async fn run(
     let mut client = MemberClient::new(admin::caller(&admin, environment, None).await?);
     let duration_ms = secs.unwrap_or_default().saturating_mul(1000);
     let message = v1::ServeStaleRequest { duration_ms, reason: reason.unwrap_or_default() };
-    let reply = client.serve_stale(request(message)).await.map_err(refused)?.into_inner();
+    let reply = client.serve_stale(request(message)).await.map_err(Error::Refused)?.into_inner();
     let v1::ServeStaleReply { node, until_ms, staleness_ms } = reply;
     if end {
         output
@@ -61,11 +60,4 @@ pub(crate) async fn run(
          if a wait reports it as fenced. To end it early, run the command with --end\n",
     )?;
     Ok(Exit::Ok)
-}
-
-pub(crate) fn refused(status: Status) -> Error {
-    if status.code() == Code::Unimplemented {
-        return Error::Refused(Status::unimplemented("the node's release lacks this: upgrade it"));
-    }
-    Error::Refused(status)
 }

@@ -289,15 +289,7 @@ async fn follow(
                 shown = progress.nodes;
             }
             Some(Event::Progress(_)) => (),
-            Some(Event::Outcome(mut outcome)) => {
-                let is_unconfirmed = message.stage() == Stage::Archived && !outcome.archived;
-                if is_unconfirmed && outcome.result() == WaitResult::Propagated {
-                    outcome.set_result(WaitResult::Unsatisfiable);
-                    outcome.reason =
-                        format!("the release of node {} has no archive: upgrade it", outcome.node);
-                }
-                return Ok(outcome);
-            }
+            Some(Event::Outcome(outcome)) => return Ok(outcome),
             // A newer node's event: what it means is not known, that it is not the end is.
             None => (),
         }

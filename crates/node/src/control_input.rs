@@ -60,8 +60,7 @@ impl Node {
         let mut effects = Vec::new();
         if let Some(roster) = roster {
             self.apply_limits();
-            let shared_epoch = self.control.has_fleet().then(|| self.control.shared_epoch());
-            self.replication.set_fleet(shared_epoch, self.control.omits_replicas());
+            self.replication.set_fleet(self.control.shared_epoch(), self.control.omits_replicas());
             effects = self.replication.set_roster(now.ms(), roster);
         }
         effects.extend(self.replication.set_barrier(now.ms(), self.control.barrier()));

@@ -141,7 +141,7 @@ fn heartbeat_message(heartbeat: Heartbeat, news: FleetNews) -> v1::Heartbeat {
         newcomer,
         probe_ms,
         echo_ms,
-        wanted: wanted.map(|nodes| v1::NodeSet { nodes: nodes.iter().map(|id| id.0).collect() }),
+        wanted: Some(v1::NodeSet { nodes: wanted.iter().map(|id| id.0).collect() }),
         shared_epoch: news.shared_epoch,
         pace_ms: news.pace_ms,
     }
@@ -249,7 +249,7 @@ fn heartbeat_of(message: v1::Heartbeat) -> Result<Heartbeat, FrameError> {
         newcomer,
         probe_ms,
         echo_ms,
-        wanted: wanted.map(|set| set.nodes.into_iter().map(NodeId).collect()),
+        wanted: wanted.unwrap_or_default().nodes.into_iter().map(NodeId).collect(),
     })
 }
 

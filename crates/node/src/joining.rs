@@ -44,7 +44,6 @@ impl Joining {
             let newest = Target { vector: leader.vector().clone(), taken: now };
             // A replica may reach only other writers, which relay its progress.
             let is_relayed = status.entry.role == Role::Replica
-                && leader.control.has_fleet()
                 && leader.replication.progress_of(status.entry.node).epoch >= status.entry.epoch;
             let is_heard = status.connected || is_relayed;
             self.has_reached(status.entry.node, &status.visible, newest) && is_heard

@@ -110,16 +110,11 @@ impl<P> Replication<P> {
         (writer, at_ms): (NodeId, u64),
         progress: &[(NodeId, Progress)],
         age_ms: &BTreeMap<NodeId, u64>,
-        silent_ms: &BTreeMap<NodeId, u64>,
     ) {
         let Some((_, own)) = progress.iter().find(|(node, _)| *node == writer) else { return };
         let others = progress.iter().filter(|(node, _)| *node != writer && *node != self.me);
-        let relayed = others.filter(|(node, _)| self.roster.is_origin(*node)).filter_map(|it| {
-            let (node, theirs) = it;
-            // An earlier release tells only when it last heard the other writer.
-            let heard = || silent_ms.get(node).filter(|_| dominates(&own.durable, &theirs.durable));
-            Some((*node, at_ms.checked_sub(*age_ms.get(node).or_else(heard)?)?))
-        });
+        let writers = others.map(|(node, _)| *node).filter(|node| self.roster.is_origin(*node));
+        let relayed = writers.filter_map(|it| Some((it, at_ms.checked_sub(*age_ms.get(&it)?)?)));
         let level_ms = relayed.chain([(writer, at_ms)]).collect();
         let pending = self.ages.pending.entry(writer).or_default();
         pending.truncate(PENDING_MAX - 1);

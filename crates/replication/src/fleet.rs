@@ -21,13 +21,13 @@ const LINGER_MS: u64 = 10_000;
 
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Fleet {
-    /// `None` while every change of the roster concerns every node.
-    shared_epoch: Option<u64>,
+    /// 0 until the control plane has told it. Until then, every change concerns every node.
+    shared_epoch: u64,
     omits_replicas: bool,
     /// The epoch of the last roster, without any skip.
     roster_epoch: u64,
     /// The values of the next roster for the first two fields.
-    next: (Option<u64>, bool),
+    next: (u64, bool),
     /// The time since which the roster lists the other replicas.
     pub(crate) listed_ms: u64,
     wanted_until_ms: u64,
@@ -50,20 +50,20 @@ pub struct FleetNews {
 impl<P> Replication<P> {
     /// Describes the roster that the next call of [`Self::set_roster`] brings. `shared_epoch` is
     /// the epoch of its last change that concerns every node.
-    pub fn set_fleet(&mut self, shared_epoch: Option<u64>, omits_replicas: bool) {
+    pub fn set_fleet(&mut self, shared_epoch: u64, omits_replicas: bool) {
         self.fleet.next = (shared_epoch, omits_replicas);
     }
 
     /// Returns the news for this writer's heartbeats.
     pub fn fleet_news(&self) -> FleetNews {
-        let shared_epoch = self.fleet.shared_epoch.unwrap_or_default();
+        let shared_epoch = self.fleet.shared_epoch;
         FleetNews { epoch: self.roster.epoch, shared_epoch, pace_ms: self.fleet.pace_ms }
     }
 
     /// Takes a writer's news. The caller passes the heartbeat itself next.
     pub fn hear_fleet_news(&mut self, now_ms: u64, peer: NodeId, session: u64, news: FleetNews) {
         self.now_ms = now_ms;
-        let is_heard = self.has_fleet()
+        let is_heard = self.fleet.shared_epoch > 0
             && self.is_replica(self.me)
             && self.roster.is_origin(peer)
             && self.is_open(peer);
@@ -102,14 +102,9 @@ impl<P> Replication<P> {
         self.fleet.wanted_until_ms = self.now_ms.saturating_add(LINGER_MS);
     }
 
-    /// Whether replicas have left the barriers, and may skip epochs.
-    pub(crate) fn has_fleet(&self) -> bool {
-        self.fleet.shared_epoch.is_some()
-    }
-
     /// Returns the oldest epoch with the writers and the profile of this node's roster.
     pub(crate) fn shared_epoch(&self) -> u64 {
-        self.fleet.shared_epoch.unwrap_or(self.roster.epoch)
+        if self.fleet.shared_epoch == 0 { self.roster.epoch } else { self.fleet.shared_epoch }
     }
 
     /// Takes the values for a roster of `epoch`. Returns true if it concerns every node.
@@ -120,20 +115,15 @@ impl<P> Replication<P> {
         if omits_replicas {
             self.fleet.listed_ms = now_ms;
         }
-        !self.has_fleet() || shared_epoch != self.fleet.shared_epoch
+        shared_epoch == 0 || shared_epoch != self.fleet.shared_epoch
     }
 
     /// Chooses a writer's pace by the number of its streams to replicas.
     pub(crate) fn set_fleet_pace(&mut self) {
-        if self.has_fleet() && self.roster.is_origin(self.me) {
+        if self.roster.is_origin(self.me) {
             let replicas = self.streams.len().saturating_sub(self.origins.len()) as u64;
             self.fleet.pace_ms = PACE_MS_MAX.min(1_000 * replicas / IDLE_BEATS_PER_SECOND);
         }
-    }
-
-    /// Whether `peer` is a replica whose absence or silence costs this node nothing.
-    pub(crate) fn is_in_fleet(&self, peer: NodeId) -> bool {
-        self.has_fleet() && self.is_replica(peer)
     }
 
     /// Whether the replicas' transactions wait for the next sweep, so that each gets fewer frames.

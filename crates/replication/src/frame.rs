@@ -184,8 +184,8 @@ pub struct Heartbeat {
     pub probe_ms: u64,
     /// The newest `probe_ms` that the sender has received on this stream.
     pub echo_ms: u64,
-    /// The nodes whose progress the sender wants relayed, besides the writers'; `None` means all.
-    pub wanted: Option<BTreeSet<NodeId>>,
+    /// The nodes whose progress the sender wants relayed, besides the writers'.
+    pub wanted: BTreeSet<NodeId>,
 }
 
 /// What a node has.

@@ -48,10 +48,8 @@ impl<P> Replication<P> {
         }
         stream.is_awaited = waits;
         stream.is_newcomer = Some(newcomer);
-        if let Some(wanted) = &mut wanted {
-            wanted.retain(|node| self.roster.has(*node));
-        }
-        let wants_more = wanted.iter().flatten().any(|node| !stream.wants(*node));
+        wanted.retain(|node| self.roster.has(*node));
+        let wants_more = wanted.iter().any(|node| !stream.wants(*node));
         stream.wanted = wanted;
         self.index.heard(peer, stream);
         let is_probed = echoes && std::mem::replace(&mut stream.probe_ms, probe_ms) < probe_ms;
@@ -66,7 +64,7 @@ impl<P> Replication<P> {
             }
         }
         if is_reply {
-            self.note_reply((peer, echo_ms), &progress, &age_ms, &silent_ms);
+            self.note_reply((peer, echo_ms), &progress, &age_ms);
         }
         let changed = self.note_progress(peer, progress, &silent_ms);
         if waits || newcomer || !changed.is_empty() {
@@ -252,11 +250,10 @@ impl<P> Replication<P> {
         }
         let (is_open, is_replica) = (self.is_open(peer), self.is_replica(peer));
         let probe_ms = if is_open { self.probe_for(peer) } else { 0 };
-        let (relayed, wanted) = (self.relayed_to(peer), Some(self.wanted_from(peer)));
-        let is_in_fleet = self.is_in_fleet(peer);
+        let (relayed, wanted) = (self.relayed_to(peer), self.wanted_from(peer));
         let Some(stream) = self.streams.get_mut(&peer) else { return };
         (stream.beat_ms, stream.has_answered) = (self.now_ms, false);
-        if is_in_fleet {
+        if is_replica {
             // The replica's own probes measure its age, so a busy writer need not be faster.
             (stream.pace_ms, stream.is_slowed) = (self.fleet.pace_ms, true);
         }

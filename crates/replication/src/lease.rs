@@ -212,7 +212,7 @@ impl<P> Replication<P> {
     }
 
     /// Whether removed writers can be half of the active writers in a roster of `epoch` or later.
-    /// Below feature level 4, half of the writers renew a lease.
+    /// That covers the writers that an earlier release removed, whose departure it did not track.
     fn removed_writers_can_renew(&self, epoch: u64) -> bool {
         let (mut removed, mut unchanged) = (0, 0);
         for (writer, changed) in &self.leases.writer_epochs {

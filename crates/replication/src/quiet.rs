@@ -50,7 +50,7 @@ impl<P> Replication<P> {
         let now_ms = self.now_ms;
         let is_late = |(peer, stream): (&NodeId, &Stream)| {
             now_ms.saturating_sub(stream.heard_ms) > LATE_AFTER_MS.max(2 * stream.pace_ms)
-                && !self.is_in_fleet(*peer)
+                && !self.is_replica(*peer)
         };
         if self.gaps.any()
             || self.is_outvoted()
@@ -65,12 +65,7 @@ impl<P> Replication<P> {
 
     fn set_pace(&mut self, now_ms: u64) {
         self.activity.has_slowed = self.is_quiet(now_ms);
-        let peers = if self.has_fleet() {
-            self.origins.clone()
-        } else {
-            self.streams.keys().copied().collect()
-        };
-        for peer in &peers {
+        for peer in &self.origins {
             let Some(stream) = self.streams.get_mut(peer) else { continue };
             stream.is_slowed = self.activity.has_slowed;
             self.index.update(*peer, stream);

@@ -1,7 +1,7 @@
 //! Chooses whose progress a heartbeat relays, so that traffic is linear in the number of replicas.
 //!
 //! Every node gets the progress of all writers. It gets a replica's progress by relay only while it
-//! asks for that. A peer of an earlier release cannot ask, and gets all progress.
+//! asks for that.
 //!
 //! **Invariants.** A wait can learn a node's progress over any chain of writers.
 //!
@@ -30,7 +30,7 @@ impl<P> Replication<P> {
         self.survey_until_ms >= since_ms.saturating_add(SURVEY_MS)
             && streams.all(|stream| {
                 let asked_ms = since_ms.max(self.fleet.listed_ms);
-                self.knows_fleet() && (stream.wanted.is_none() || stream.echo_ms >= asked_ms)
+                self.knows_fleet() && stream.echo_ms >= asked_ms
             })
     }
 
@@ -65,9 +65,7 @@ impl<P> Replication<P> {
         if self.is_replica(self.me) {
             return BTreeSet::new();
         }
-        match self.streams.get(&peer).and_then(|stream| stream.wanted.as_ref()) {
-            Some(wanted) => self.origins.iter().chain(wanted).copied().collect(),
-            None => self.progress.keys().copied().collect(),
-        }
+        let wanted = self.streams.get(&peer).into_iter().flat_map(|stream| &stream.wanted);
+        self.origins.iter().chain(wanted).copied().collect()
     }
 }

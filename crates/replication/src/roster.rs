@@ -75,10 +75,8 @@ impl<P> Replication<P> {
         self.now_ms = now_ms;
         let knew_fleet = self.knows_fleet();
         let concerns_all = self.renew_fleet(roster.epoch);
-        if self.has_fleet() {
-            // A replica may have skipped beyond this roster.
-            roster.epoch = roster.epoch.max(self.roster.epoch);
-        }
+        // A replica may have skipped beyond this roster.
+        roster.epoch = roster.epoch.max(self.roster.epoch);
         if self.roster != roster {
             self.change_roster(roster, concerns_all);
         }

@@ -27,7 +27,7 @@ impl<P> Replication<P> {
     pub fn stability(&self) -> Option<Stability> {
         let epoch = self.roster.epoch;
         let (mut durable, mut cut) = (Vec::new(), VersionVector::new());
-        for (node, _) in self.roster.present().filter(|(node, _)| !self.is_in_fleet(*node)) {
+        for (node, _) in self.roster.present().filter(|(node, _)| !self.is_replica(*node)) {
             let progress = self.progress_of(node);
             if progress.epoch < self.shared_epoch() {
                 return None;

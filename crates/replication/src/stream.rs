@@ -72,8 +72,8 @@ pub(crate) struct Stream {
     pub(crate) echo_ms: u64,
     /// The number of checkpoints that this node had taken at its last heartbeat.
     pub(crate) checkpoints_sent: usize,
-    /// The nodes whose progress the peer wants relayed, besides the writers'; `None` means all.
-    pub(crate) wanted: Option<BTreeSet<NodeId>>,
+    /// The nodes whose progress the peer wants relayed, besides the writers'.
+    pub(crate) wanted: BTreeSet<NodeId>,
     /// A replica's hashes of transactions that this node has not applied yet.
     pub(crate) claims: Vec<(Dot, u64)>,
 }
@@ -81,7 +81,7 @@ pub(crate) struct Stream {
 impl Stream {
     /// Whether the peer has asked for the progress of `node`.
     pub(crate) fn wants(&self, node: NodeId) -> bool {
-        self.wanted.as_ref().is_none_or(|wanted| wanted.contains(&node))
+        self.wanted.contains(&node)
     }
 
     /// Records a frame's arrival. Returns true for the second slow, full batch in a row.
@@ -162,7 +162,7 @@ impl<P> Replication<P> {
             dirty: true,
             taken_in_ms: None,
             beat_ms: now_ms,
-            is_slowed: self.is_in_fleet(peer),
+            is_slowed: self.is_replica(peer),
             pace_ms: 0,
             pause_ms: None,
             has_answered: false,
@@ -178,7 +178,7 @@ impl<P> Replication<P> {
             asked_ms: 0,
             echo_ms: 0,
             checkpoints_sent: self.digests.checkpoints_taken,
-            wanted: Some(BTreeSet::new()),
+            wanted: BTreeSet::new(),
             claims: Vec::new(),
         };
         self.index.update(peer, &mut stream);

@@ -29,7 +29,7 @@ impl StreamIndex {
 
     /// As [`Self::update`], after a heartbeat from the peer.
     pub(crate) fn heard(&mut self, peer: NodeId, stream: &mut Stream) {
-        let asks = stream.wanted.as_ref().is_none_or(|wanted| !wanted.is_empty());
+        let asks = !stream.wanted.is_empty();
         for (set, is_member) in [(&mut self.asking, asks), (&mut self.waiting, stream.is_awaited)] {
             if is_member {
                 set.insert(peer);

@@ -402,7 +402,7 @@ impl<P> Replication<P> {
         let departing = Group { needed: departing.len(), nodes: departing };
         // No barrier waits for the replicas, and a stable change is on the disk of every member.
         let members = self.roster.present().take_while(|_| request.stage == Stage::Stable);
-        let fleet: Vec<_> = members.map(|it| it.0).filter(|it| self.is_in_fleet(*it)).collect();
+        let fleet: Vec<_> = members.map(|it| it.0).filter(|it| self.is_replica(*it)).collect();
         let fleet = Group { needed: fleet.len(), nodes: fleet };
         let groups = || first.iter().chain(newest).chain([&departing, &fleet]);
         let everybody: BTreeSet<NodeId> =

@@ -33,7 +33,6 @@ pub fn lookup(fields: &Fields, now: Timestamp) -> Result<Value> {
         _ => Some(("ReadOnly".into(), "false".into())),
     });
     let attribute = match (fields.get("q").trim(), filter.len(), filter.contains_key("ReadOnly")) {
-        // Nodes of earlier releases answer these two as well.
         ("", 0, _) => None,
         ("", 1, true) => Some(("ReadOnly", "false".to_owned())),
         ("", ..) => Some(("WritFilter", Value::from(filter).to_string())),

@@ -23,8 +23,7 @@ use crate::{
 pub(crate) struct Compared {
     pub(crate) differences: Vec<AccessDifference>,
     own: Vec<AccessDifference>,
-    /// `None` if a node of an earlier release answered, which only samples requests.
-    principals: Option<u32>,
+    principals: u32,
     assumptions: String,
 }
 
@@ -45,7 +44,7 @@ pub(super) async fn run(
     let gains = || differences.iter().filter(|one| one.after() == Verdict::Allow);
     let exit = if exit_code && gains().any(|one| one.undecided.is_empty()) {
         Exit::Denied
-    } else if gains().any(|one| !one.undecided.is_empty()) || (exit_code && principals.is_none()) {
+    } else if gains().any(|one| !one.undecided.is_empty()) {
         Exit::Undecided
     } else {
         Exit::Ok
@@ -63,13 +62,10 @@ pub(super) async fn run(
     let shown = if differences.is_empty() { &own } else { &differences };
     output.result(&plain(&shown.iter().map(describe).collect::<String>()))?;
     output.progress(&match principals {
-        None => {
-            "this node's release only samples requests, so it can miss differences\n".to_owned()
-        }
-        Some(_) if !differences.is_empty() => String::new(),
-        Some(0) => "the change applies to no principal that can act\n".to_owned(),
-        Some(1) => "proved: no request changes its result for the one principal\n".to_owned(),
-        Some(count) => {
+        _ if !differences.is_empty() => String::new(),
+        0 => "the change applies to no principal that can act\n".to_owned(),
+        1 => "proved: no request changes its result for the one principal\n".to_owned(),
+        count => {
             format!("proved: no request changes its result for the {count} principals\n")
         }
     })?;
@@ -83,7 +79,7 @@ pub(crate) async fn ask(
     mut client: AccessClient<Connection>,
     mut question: CompareAccessRequest,
 ) -> Result<Compared, Error> {
-    let mut all = Compared { principals: Some(0), ..Compared::default() };
+    let mut all = Compared::default();
     loop {
         let reply =
             client.compare_access(super::search(question.clone())).await.map_err(Error::Refused)?;
@@ -91,7 +87,7 @@ pub(crate) async fn ask(
         all.differences.extend(reply.differences);
         all.assumptions = reply.assumptions;
         all.own.extend(reply.own_differences);
-        all.principals = all.principals.zip(reply.compared).map(|(sum, more)| sum + more);
+        all.principals += reply.compared.unwrap_or_default();
         if reply.marker.is_empty() {
             return Ok(all);
         }
@@ -231,7 +227,6 @@ fn change(question: &Compare) -> Result<Change, Error> {
         let to = to.map(To::Version).or(document.map(To::Document));
         Change::Version(v1::VersionChange { policy, from: from.unwrap_or_default(), to })
     } else if let Some(group) = group {
-        // Nodes of earlier releases know only this form.
         Change::Group(v1::GroupChange { group, attach, detach })
     } else if attach.is_empty() && detach.is_empty() {
         return Err(Error::Usage("name a change, such as --attach, --inline or --join".to_owned()));

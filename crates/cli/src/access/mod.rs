@@ -222,14 +222,13 @@ fn grant(text: &mut String, grant: &AccessGrant) {
     };
     let actions = list(grant.all_actions_but, &grant.actions);
     let resources = list(grant.all_resources_but, &grant.resources);
-    // A node of an earlier release sends only its verdict on a sample request.
     let verdict = match (grant.share(), grant.verdict()) {
         _ if grant.contested => " (contested: allows nothing)",
-        (Share::All, _) | (Share::Unspecified, Verdict::Allow) => "",
+        (Share::All, _) => "",
         (Share::Some, _) => " (in part)",
-        (Share::Undecided, _) => " (undecided)",
-        (Share::Nothing | Share::Unspecified, Verdict::ExplicitDeny) => " (denied)",
-        (Share::Nothing | Share::Unspecified, _) => " (not as things are)",
+        (Share::Undecided | Share::Unspecified, _) => " (undecided)",
+        (Share::Nothing, Verdict::ExplicitDeny) => " (denied)",
+        (Share::Nothing, _) => " (not as things are)",
     };
     line(text, format_args!("  {actions} on {resources}{verdict}"));
     if !grant.condition_keys.is_empty() {

@@ -90,10 +90,7 @@ async fn of_node(
     let message = request(GetNodeReportRequest { with_details: true });
     let (report, lack) =
         match ClusterClient::new(member.caller.clone()).get_node_report(message).await {
-            Ok(reply) => {
-                let lack = reply.get_ref().metrics.is_empty().then(|| "upgrade it".to_owned());
-                (Some(reply.into_inner()), lack)
-            }
+            Ok(reply) => (Some(reply.into_inner()), None),
             Err(refusal) => (brief, Some(Error::Refused(refusal).to_string())),
         };
     files.extend(report.into_iter().flat_map(of_report));

@@ -168,7 +168,7 @@ fn quorum(survey: &Survey) -> Vec<Finding> {
     let newest = survey.newest_view();
     let voters = match newest.and_then(|view| survey.reports.get(&view.node)) {
         Some(Ok(report)) => report.reply.voters.clone(),
-        // Older releases do not list the voters. Writers vote, up to five of them.
+        // Without a report, the voters are unknown. Writers vote, up to five of them.
         Some(Err(_)) | None => {
             survey.members.keys().copied().filter(|node| is_writer(survey, *node)).collect()
         }

@@ -31,8 +31,6 @@ use crate::{
 
 /// Clock readings per node. The one with the shortest round trip is the most exact.
 const SAMPLES: usize = 3;
-/// The feature level from which a writer can ask a replica for its report.
-const FLEET_LEVEL: u32 = 5;
 /// The most replicas that the writers ask at one time.
 const RELAYED_MAX: usize = 16;
 /// A node that takes this long for a report has a hung disk, and would only delay the command.
@@ -189,7 +187,6 @@ impl Survey {
         let is_unreachable =
             matches!(self.failures.get(&entry.grpc_address), Some(Error::Unreachable(_)));
         let is_relayed = entry.role() == Role::Replica
-            && entry.feature_level >= FLEET_LEVEL
             && (!has_address(entry) || is_unreachable || self.members.len() > fleet::LISTED_MAX);
         let mut writers =
             self.members.values().filter(|it| is_relayed && it.role() == Role::Writer);

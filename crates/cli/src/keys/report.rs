@@ -101,7 +101,7 @@ fn revocation(
         Phase::Distributing => (
             "nowhere",
             format!(
-                "No session is revoked yet. Until every node is upgraded, a revocation needs \
+                "No session is revoked yet. An earlier release began this revocation, so it needs \
                  every writer: reconnect or remove {nodes}."
             ),
         ),

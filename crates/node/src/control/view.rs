@@ -32,7 +32,8 @@ impl Views {
     /// `before` is the source for the previous state.
     pub fn new(state: &ControlState, before: Option<&Self>) -> Self {
         let (answers, admissions) = Default::default();
-        let whole = ControlState { answers, admissions, ..state.clone() };
+        let shared_epoch = state.shared_epoch();
+        let whole = ControlState { answers, admissions, shared_epoch, ..state.clone() };
         let writers = state.roster.values().filter(|entry| entry.role == Role::Writer);
         let (roster, leases, departing, join_tokens) = Default::default();
         let mut shared = ControlState { roster, leases, departing, join_tokens, ..whole.clone() };
@@ -42,9 +43,9 @@ impl Views {
         Self { whole, shared, names_step: (earlier, step) }
     }
 
-    /// Returns a replica's view. There is none below [`FLEET_LEVEL`], and none without an entry.
+    /// Returns a replica's view. There is none without an entry.
     pub fn of(&self, replica: NodeId, with_fleet: bool) -> Option<ControlState> {
-        let entry = self.whole.node(replica).filter(|_| self.whole.has_fleet())?;
+        let entry = self.whole.node(replica)?;
         if with_fleet {
             return Some(self.whole.clone());
         }
@@ -135,7 +136,7 @@ impl ControlState {
         let barrier = barrier::from_message(update.barrier.as_ref()).ok_or(Field("barrier"))?;
         let view =
             Self { epoch: update.epoch, next_node: update.next_node, names, barrier, ..base };
-        if view.has_fleet() { Ok(view) } else { Err(Field("feature_level")) }
+        if view.cluster_id.is_empty() { Err(Field("state")) } else { Ok(view) }
     }
 
     /// Returns the parts of a view that change seldom.

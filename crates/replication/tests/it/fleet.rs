@@ -55,20 +55,12 @@ mod tests {
         }
     }
 
-    #[test]
-    fn a_peer_of_an_earlier_release_gets_all_progress() {
-        let mut fleet = Fleet::new(2, |_, _| true);
-        fleet.earlier_release = Some(4);
-        assert!(fleet.write_and_wait_at(1) && fleet.knows_of_write(4, 5));
-    }
-
     /// Nodes with instant links and disks.
     #[derive(Default)]
     struct Fleet {
         nodes: BTreeMap<u32, Replication<()>>,
         effects: VecDeque<(u32, Effect<()>)>,
         now_ms: u64,
-        earlier_release: Option<u32>,
         entries: usize,
         propagated: bool,
     }
@@ -120,7 +112,7 @@ mod tests {
         fn deliver(&mut self) {
             while let Some((from, effect)) = self.effects.pop_front() {
                 if let Effect::Send { peer, frame, .. } = effect {
-                    let frame = self.decode(from, frame);
+                    let frame = self.decode(frame);
                     self.call(peer.0, |node, now_ms| node.frame(now_ms, NodeId(from), 1, frame));
                 } else if let Effect::Apply { lsn, .. } = effect {
                     self.call(from, |node, now_ms| node.persisted(now_ms, lsn));
@@ -130,11 +122,9 @@ mod tests {
             }
         }
 
-        fn decode<T>(&mut self, from: u32, frame: Frame<T>) -> Frame<Item<()>> {
-            if let Frame::Heartbeat(mut heartbeat) = frame {
-                self.entries +=
-                    heartbeat.progress.len() + heartbeat.wanted.iter().flatten().count();
-                heartbeat.wanted.take_if(|_| self.earlier_release == Some(from));
+        fn decode<T>(&mut self, frame: Frame<T>) -> Frame<Item<()>> {
+            if let Frame::Heartbeat(heartbeat) = frame {
+                self.entries += heartbeat.progress.len() + heartbeat.wanted.len();
                 Frame::Heartbeat(heartbeat)
             } else if let Frame::Hello(hello) = frame {
                 Frame::Hello(hello)

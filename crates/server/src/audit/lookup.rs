@@ -43,8 +43,6 @@ enum Gap {
     Unreachable,
     #[error("the node did not answer in time")]
     Late,
-    #[error("the node runs an older release")]
-    Unsupported,
     #[error("the node's audit trail is turned off or unreadable")]
     NoTrail,
     #[error("the node's answer is invalid")]
@@ -59,14 +57,7 @@ enum Gap {
 
 impl Gap {
     fn of(status: &tonic::Status) -> Self {
-        // An older release refuses an attribute that it does not know.
-        if [Code::Unimplemented, Code::InvalidArgument].contains(&status.code()) {
-            Self::Unsupported
-        } else if status.code() == Code::FailedPrecondition {
-            Self::NoTrail
-        } else {
-            Self::Unreachable
-        }
+        if status.code() == Code::FailedPrecondition { Self::NoTrail } else { Self::Unreachable }
     }
 }
 

@@ -60,11 +60,8 @@ impl ControlMachine for Rules {
         let member = |entry: &node::RosterEntry| Member {
             node: entry.node.0,
             address: entry.grpc_address.clone(),
-            part: part(entry.role),
         };
-        let is_in_raft =
-            |it: &&node::RosterEntry| it.role == node::Role::Writer || !self.0.has_fleet();
-        self.0.present().filter(is_in_raft).map(member).collect()
+        self.0.present().filter(|it| it.role == node::Role::Writer).map(member).collect()
     }
 }
 

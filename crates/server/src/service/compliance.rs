@@ -18,9 +18,6 @@ use super::{
 };
 use crate::{cluster::read_barrier, runtime::clock};
 
-/// The feature level from which replicas report the use of access keys.
-const KEY_USES_LEVEL: u32 = 2;
-
 pub(crate) async fn get_report(call: Call) -> Result<v1::GetComplianceReportReply, Error> {
     let permission = Permission::Account("writ:GetComplianceReport");
     call.change(Operation::new(WRIT, "GetComplianceReport", permission, Value::Null), report).await
@@ -79,11 +76,7 @@ async fn plan(call: &Call) -> Result<Vec<Change>, Error> {
 /// Returns the caller's account, and the reason why it may be out of date, if there is one.
 async fn read(call: &Call) -> Result<(Inventory, Option<String>), Error> {
     let current = read_barrier::reached(&call.guard.cluster, REACH_WITHIN).await;
-    let level = call.guard.cluster.core.peek(|node| node.control().feature_level());
-    let is_upgrading = level? < KEY_USES_LEVEL;
-    let upgrading = "replicas report key uses only after all nodes are upgraded";
     let stale = current.err().map(|cause| cause.to_string());
-    let stale = stale.or_else(|| is_upgrading.then(|| upgrading.to_owned()));
     let read =
         call.query(|node, ctx| Ok(Inventory::of(node.identity(), ctx.caller.account, ctx.now)));
     Ok((read.await?.0, stale))

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 
 use identity::{
     Command, Page, Reply,
-    undelete::{self, FEATURE_LEVEL, Planner, Undelete},
+    undelete::{self, Planner, Undelete},
 };
 use serde_json::{Value, json};
 use wire::v1;
@@ -34,10 +34,7 @@ pub(crate) async fn list(
     v1::ListDeletedRequest { filter, marker }: v1::ListDeletedRequest,
 ) -> Result<v1::ListDeletedReply, Error> {
     let (filter, page) = (filter.unwrap_or_default(), Page { marker, max_items: ENTITIES_MAX });
-    let read = async {
-        check_level(&call)?;
-        call.query(|node, ctx| undelete::list(node.identity(), ctx, &filter, &page)).await
-    };
+    let read = call.query(|node, ctx| undelete::list(node.identity(), ctx, &filter, &page));
     let (listing, _token) = call.read(operation("ListDeleted", parameters(&filter)?), read).await?;
     Ok(v1::ListDeletedReply { entities: listing.items, marker: listing.next })
 }
@@ -64,7 +61,6 @@ pub(crate) async fn apply(
         json!({ "steps": steps.len(), "force": force, "withoutAllWriters": without_all_writers });
     let admit = move |call: Call| async move {
         call.guard.check_writer()?;
-        check_level(&call)?;
         match read_barrier::reached(&call.guard.cluster, REACH_WITHIN).await {
             Err(cause) if !without_all_writers => Err(Error::precondition(format!(
                 "{cause}; try again, or choose to proceed without all writers"
@@ -110,7 +106,6 @@ async fn plan(
     if filter.entities.is_empty() && (filter.author.is_empty() || filter.since_ms == 0) {
         return Err(Error::invalid("name the entities, or an author and a time"));
     }
-    check_level(call)?;
     let behind = read_barrier::reached(cluster, REACH_WITHIN).await.err();
     let (mut planner, _token) =
         call.query(|node, ctx| Planner::new(node.identity(), ctx, filter, force)).await?;
@@ -184,15 +179,4 @@ fn parameters(filter: &v1::DeletionFilter) -> Result<Value, Error> {
         return Err(Error::invalid(format!("`entities` is over its limit of {ENTITIES_MAX}")));
     }
     Ok(json!({ "entities": entities, "author": author, "sinceMs": since_ms }))
-}
-
-fn check_level(call: &Call) -> Result<(), Error> {
-    let level = call.guard.cluster.core.peek(|node| node.identity().feature_level())?;
-    if level < FEATURE_LEVEL {
-        return Err(Error::precondition(format!(
-            "the cluster keeps deleted entities from feature level {FEATURE_LEVEL}, and it is at \
-             level {level}; upgrade every node"
-        )));
-    }
-    Ok(())
 }

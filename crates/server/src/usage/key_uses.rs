@@ -22,8 +22,6 @@ use crate::{
 
 /// How many uses wait to be written down.
 const WAITING_MAX: usize = 32_768;
-/// From this level on, every writer serves `NoteKeyUses`.
-const FEATURE_LEVEL: u32 = 2;
 
 /// Uses of keys, each with the key's account.
 pub type KeyUses = UsageQueue<(AccountId, NoteKeyUse)>;
@@ -59,7 +57,6 @@ async fn note_all(cluster: &Cluster, uses: Vec<(AccountId, NoteKeyUse)>) -> Resu
     if message.uses.is_empty() {
         return Ok(());
     }
-    cluster.core.until(|node| node.control().feature_level() >= FEATURE_LEVEL).await?;
     forward(
         cluster,
         &message,

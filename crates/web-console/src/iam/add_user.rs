@@ -27,8 +27,7 @@ pub(super) fn respond(request: &mut Request<'_>) -> Result {
     if !request.has_input() {
         // A link must not preselect permissions or a password.
         request.fields = crate::Fields::default();
-        let has_links = request.me["has_self_service"] == true;
-        request.prefill("password_type", if has_links { "link" } else { "generated" });
+        request.prefill("password_type", "link");
         request.prefill("self_service", true);
         request.prefill("reset", true);
     }
@@ -96,7 +95,7 @@ fn show(request: &Request<'_>, step: &str) -> Response {
         "offered": {
             "groups": may_join,
             "policies": may_attach,
-            "self_service": offers_self_service(request),
+            "self_service": may_attach(request, SELF_SERVICE),
         },
         "added_policy": (step == "review").then(|| added_policy(request)),
         "is_guarded": spreadsheet::is_guarded(fields.get("Password")),
@@ -198,7 +197,7 @@ fn has_custom_password(request: &Request<'_>) -> bool {
 /// Returns the policy that a console user gets beside the chosen ones.
 fn added_policy(request: &Request<'_>) -> Option<&'static str> {
     let fields = &request.fields;
-    if fields.has("console") && fields.has("self_service") && offers_self_service(request) {
+    if fields.has("console") && fields.has("self_service") && may_attach(request, SELF_SERVICE) {
         return Some(SELF_SERVICE);
     }
     // AWS attaches this one unless the password policy lets all users change their passwords.
@@ -207,10 +206,6 @@ fn added_policy(request: &Request<'_>) -> Option<&'static str> {
         && password_rule(request, "AllowUsersToChangePassword") != true
         && may_attach(request, CHANGE_PASSWORD))
     .then_some(CHANGE_PASSWORD)
-}
-
-fn offers_self_service(request: &Request<'_>) -> bool {
-    request.me["has_self_service"] == true && may_attach(request, SELF_SERVICE)
 }
 
 fn may_attach(request: &Request<'_>, policy: &str) -> bool {

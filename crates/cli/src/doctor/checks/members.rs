@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use cli_common::is_from_other_ca;
-use tonic::{Code, Status};
+use tonic::Status;
 use wire::v1::{NodeState, RosterEntry};
 
 use super::{
@@ -35,10 +35,6 @@ pub(super) fn run(survey: &Survey) -> Vec<Finding> {
 }
 
 fn without_report(status: &Status) -> (Level, String, &'static str) {
-    if status.code() == Code::Unimplemented {
-        let detail = "its release cannot report clock, disks, certificates or version";
-        return (Level::Warning, detail.to_owned(), "upgrade the node");
-    }
     (Level::Problem, format!("no report: {}", Error::Refused(status.clone())), READ_READINESS)
 }
 

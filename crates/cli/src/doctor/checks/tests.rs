@@ -73,8 +73,6 @@ fn checks_that_cannot_run_are_warnings() {
                      versions Warning, settings Warning, writes Warning, kek Warning, \
                      backups Warning";
     let mut survey = healthy();
-    survey.reports.insert(3, Err(Status::unimplemented("")));
-    assert_eq!(faults(&survey), unchecked);
     survey.reports.remove(&3);
     survey.views.remove(&3);
     assert_eq!(faults(&survey), unchecked);

@@ -23,8 +23,6 @@ use crate::{
 /// Why a writer's reply is missing.
 #[derive(Debug, ThisError)]
 pub(super) enum NoReply {
-    #[error("its version cannot take this call: upgrade it")]
-    Outdated,
     #[error("{0}")]
     NotRun(String),
     #[error("{0}")]
@@ -59,7 +57,6 @@ where
     let refusals = [Code::FailedPrecondition, Code::PermissionDenied, Code::Unauthenticated];
     let v1::ConsoleResponse { status, headers, body } = match reply {
         Ok(reply) => reply.into_inner(),
-        Err(status) if status.code() == Code::Unimplemented => return Err(NoReply::Outdated),
         Err(status) if refusals.contains(&status.code()) => {
             return Err(NoReply::NotRun(status.message().to_owned()));
         }

@@ -112,7 +112,7 @@ fn announce(cluster: &Cluster, sequencer: NodeId) -> Option<v1::ReportRequest> {
     let ticket = Some(cluster.read_barrier.reports.draw(cluster.local.node));
     let latest = cluster.core.peek(|node| {
         let hears_all = node.other_writers().iter().all(|it| node.is_connected(it.node));
-        read_barrier::latest(node).ok().filter(|_| hears_all && node.control().has_fleet())
+        read_barrier::latest(node).ok().filter(|_| hears_all)
     });
     let latest = Some(latest.ok()??);
     let (channels, limit) =
@@ -137,7 +137,7 @@ fn no_reply(failure: NoReply, sequencer: NodeId, is_write: bool) -> ApiError {
             message: format!("The change may have been made: there is no reply from {node}: {why}"),
             encoded_message: None,
         },
-        NoReply::Outdated | NoReply::NotRun(_) | NoReply::MayHaveRun(_) => {
+        NoReply::NotRun(_) | NoReply::MayHaveRun(_) => {
             ApiError::service_unavailable(format!("cannot ask {node}: {failure}"))
         }
     }

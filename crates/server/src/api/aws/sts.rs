@@ -16,11 +16,7 @@ use rpc::{shares::Share, v1::sts_client::StsClient};
 use tokio::time::timeout;
 use wire::{transaction::encode_vector, v1};
 
-use super::{
-    AwsHttp, Received, TOKEN, UNSIGNED_BYTES_MAX,
-    forward::{NoReply, ask},
-    strict,
-};
+use super::{AwsHttp, Received, TOKEN, UNSIGNED_BYTES_MAX, forward::ask, strict};
 use crate::{
     api::edge::forwarded::{self, AwsHandler},
     audit::record::Forwarder,
@@ -82,7 +78,7 @@ async fn ask_in_turn(
     let mut writers: Vec<Writer> =
         cluster.writers.active_channels(cluster).into_iter().map(|(writer, _)| writer).collect();
     writers.retain(|(node, _)| connected.contains(node));
-    let (mut failed, mut is_upgrading) = (None, false);
+    let mut failed = None;
     let mut message = "this read replica needs a writer for the call, and none answers".to_owned();
     while let Some(writer) = first_live(cluster, &writers).await {
         writers.retain(|(node, _)| *node != writer);
@@ -90,13 +86,8 @@ async fn ask_in_turn(
         match ask(cluster, writer, limit, call).await {
             Ok(response) if response.status().is_server_error() => failed = Some(response),
             Ok(response) => return Ok(response),
-            Err(NoReply::Outdated) => is_upgrading = true,
             Err(failure) => message += &format!("; node {writer}: {failure}"),
         }
-    }
-    if is_upgrading {
-        let message = "this node is a read replica: ask a writer until the writers are upgraded";
-        return Err(Error::not_a_writer(message));
     }
     failed.ok_or_else(|| Error::unavailable(message))
 }

@@ -13,8 +13,6 @@ pub(super) type HttpResponse = http::Response<Full<Bytes>>;
 
 /// Carries a confirmation across a redirect.
 const NOTICE_COOKIE: &str = "writ-notice";
-/// The feature level of sign-in links and of the policy `WritSelfService`.
-const SELF_SERVICE_LEVEL: u32 = 4;
 const HTML: &str = "text/html; charset=utf-8";
 const CONTENT_SECURITY_POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; \
     img-src 'self' data:; connect-src 'self'; form-action 'self'; base-uri 'none'; \
@@ -101,7 +99,6 @@ pub(super) fn principal(visit: &Visit) -> Option<Value> {
             "kind": kind, "name": name, "arn": arn, "id": id, "assumers": assumers,
             "account": account, "alias": alias, "signin_url": signin_url,
             "origin": visit.origin(),
-            "has_self_service": node.identity().feature_level() >= SELF_SERVICE_LEVEL,
             "manages": node.control().first_account() == Some(caller.account),
         })
     });

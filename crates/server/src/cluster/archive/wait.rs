@@ -42,9 +42,7 @@ pub(crate) async fn anywhere(
     let mut cause = cluster.archive.as_ref().and_then(|archive| archive.fault());
     while let Ok(answer) = timeout_at(deadline.into(), ask_all(cluster, &request)).await {
         let Err(mut failures) = answer else { return Ok(()) };
-        failures.retain(|(_, it)| {
-            ![Code::FailedPrecondition, Code::Unimplemented].contains(&it.code())
-        });
+        failures.retain(|(_, it)| it.code() != Code::FailedPrecondition);
         if failures.is_empty() {
             return Err(NotArchived::Off);
         }

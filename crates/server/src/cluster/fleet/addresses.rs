@@ -44,7 +44,7 @@ impl Addresses {
 impl Cluster {
     pub(crate) fn address_of(&self, member: &RosterEntry) -> Address {
         // Raft dials every one of its members.
-        if member.role == Role::Writer || !self.rules().0.has_fleet() {
+        if member.role == Role::Writer {
             return Address::Own;
         }
         match self.followers.addresses.all().get(&member.node) {

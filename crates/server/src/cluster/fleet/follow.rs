@@ -10,7 +10,7 @@ use node::ControlState;
 use rpc::v1::fleet_client::FleetClient;
 use tokio::{sync::watch, task::JoinSet};
 use tokio_stream::wrappers::WatchStream;
-use tonic::{Code, Status, transport::Channel};
+use tonic::{Status, transport::Channel};
 use wire::v1;
 
 use super::tunnel;
@@ -33,17 +33,12 @@ pub(in crate::cluster) async fn follow(
     let wish =
         watch::Sender::new(cluster.core.peek(|it| it.wants_fleet(cluster.core.now())) == Ok(true));
     let _report = Report(cluster, writer);
-    let status = tokio::select! {
+    tokio::select! {
         ended = receive(cluster, (writer, address), channel, &wish) => {
             ended.err().unwrap_or_else(|| Status::unavailable("the writer ended its views"))
         }
         Err(stopping) = renew_wish(cluster, &wish) => Status::unavailable(stopping.to_string()),
-    };
-    if status.code() == Code::Unimplemented {
-        // The writer is of an earlier release, so this replica is still a Raft learner.
-        return std::future::pending().await;
     }
-    status
 }
 
 /// Takes the current view from a writer to which this replica has no stream.

@@ -8,10 +8,7 @@ pub(crate) mod lead;
 pub(crate) mod status;
 
 use model::Secret;
-use node::{
-    ControlState,
-    control::{KEY_ROTATION_LEVEL, OLD_SESSION_KEYS_MAX},
-};
+use node::{ControlState, control::OLD_SESSION_KEYS_MAX};
 use thiserror::Error;
 use wire::v1::{self, ControlRefusal, KeyKind, change_keys::Step, control_command::Command};
 
@@ -32,8 +29,6 @@ use crate::{
 /// Why a rotation cannot start or take its next step.
 #[derive(Debug, Error)]
 pub(crate) enum Error {
-    #[error("key rotation needs feature level {KEY_ROTATION_LEVEL}: upgrade every node")]
-    FeatureLevel,
     #[error("{0} lacks the new key-encryption key: add it as the last line")]
     NextKekMissing(Source),
     #[error(
@@ -72,9 +67,6 @@ pub(crate) async fn start(
 ) -> Result<v1::RotateKeyReply, Error> {
     loop {
         let control = cluster.core.peek(|node| node.control().clone())?;
-        if control.feature_level() < KEY_ROTATION_LEVEL {
-            return Err(Error::FeatureLevel);
-        }
         let step = if request.kind() == KeyKind::Kek {
             announce_kek(&control, keks).await?
         } else {

@@ -6,7 +6,7 @@
 use std::{sync::Arc, time::Duration};
 
 use crdt::NodeId;
-use node::{Duties, control::DEPARTURE_LEVEL};
+use node::Duties;
 use rpc::v1::member_client::MemberClient;
 use tokio::time::{Instant, sleep, timeout};
 use wire::v1::{self, control_command::Command};
@@ -23,11 +23,7 @@ const PRUNE_AFTER: Duration = Duration::from_secs(300);
 
 /// Removes a node that is known to have stopped.
 pub(crate) async fn note_stopped(cluster: &Cluster, node: u32) -> Result<(), CommandError> {
-    let command = if cluster.rules().0.feature_level() >= DEPARTURE_LEVEL {
-        Command::NoteStopped(v1::NoteStopped { node })
-    } else {
-        Command::RemoveNode(v1::RemoveNode { node, epoch: 0 })
-    };
+    let command = Command::NoteStopped(v1::NoteStopped { node });
     control::propose(&cluster.control, command).await.map(drop)
 }
 

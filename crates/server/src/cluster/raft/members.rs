@@ -13,7 +13,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use openraft::ChangeMembers;
 
-use super::types::{Member, RaftId, RaftNode, RaftRole};
+use super::types::{Member, RaftId, RaftNode};
 
 /// The most voters.
 pub const VOTERS_MAX: usize = 5;
@@ -77,20 +77,19 @@ pub(crate) fn next_step(
 
 /// Whether a writer will get a vote once it has caught up with the log.
 pub(crate) fn awaits_voter(roster: &[Member], now: &Configuration) -> bool {
-    let writers = roster.iter().filter(|member| member.part == RaftRole::Voter);
     let votes = |member: &&Member| now.voters.contains(&RaftId::from(member.node));
-    writers.clone().filter(votes).count() < writers.count().min(VOTERS_MAX)
+    roster.iter().filter(votes).count() < roster.len().min(VOTERS_MAX)
 }
 
 /// Who votes already goes on, then those who have the log, by id.
 fn choose_voters(wanted: &BTreeMap<RaftId, &Member>, now: &Configuration) -> BTreeSet<RaftId> {
-    let may = |id: &RaftId| wanted.get(id).is_some_and(|member| member.part == RaftRole::Voter);
+    let may = |id: &RaftId| wanted.contains_key(id);
     let ready = |id: &RaftId| {
         let matched = now.matched.get(id).copied();
         matched.is_some_and(|matched| matched.saturating_add(LAG_MAX) >= now.last_index)
     };
     let stay = now.voters.iter().filter(|id| may(id));
-    let join = wanted.keys().filter(|id| may(id) && !now.voters.contains(id) && ready(id));
+    let join = wanted.keys().filter(|id| !now.voters.contains(id) && ready(id));
     stay.chain(join).take(VOTERS_MAX).copied().collect()
 }
 
@@ -100,15 +99,12 @@ mod tests {
 
     use super::*;
 
-    /// Members as `1v 2l`, the configuration as `1V 2@90`: voters in capitals, learners with the
+    /// Members as `1v 2v`, the configuration as `1V 2@90`: voters in capitals, learners with the
     /// last entry they have, of 1000.
     fn check(roster: &str, now: &str, expected: Expect) {
         let number = |text: &str| text.trim_matches(char::is_alphabetic).parse().unwrap();
-        let member = |word: &str| Member {
-            node: number(word),
-            address: format!("host-{}:1", number(word)),
-            part: if word.ends_with('v') { RaftRole::Voter } else { RaftRole::Learner },
-        };
+        let member =
+            |word: &str| Member { node: number(word), address: format!("host-{}:1", number(word)) };
         let roster: Vec<Member> = roster.split_whitespace().map(member).collect();
         let mut configuration = Configuration { last_index: 1000, ..Configuration::default() };
         for word in now.split_whitespace() {
@@ -132,7 +128,6 @@ mod tests {
         check("1v 2v", "1V", expect![[r#"AddNodes({2: RaftNode { address: "host-2:1" }})"#]]);
         check("1v 2v", "1V 2@899", expect!["-"]);
         check("1v 2v", "1V 2@900", expect!["ReplaceAllVoters({1, 2})"]);
-        check("1v 2l", "1V 2", expect!["-"]);
         check("1v 2v", "1V 2V", expect!["-"]);
         check("1v 2v 3v 4v 5v 6v", "1V 2V 3V 4V 6V 5", expect!["-"]);
         check("1v 2v 3v 4v 5v 6v", "1V 2V 3V 4V 5 6", expect!["ReplaceAllVoters({1, 2, 3, 4, 5})"]);
@@ -143,20 +138,16 @@ mod tests {
         );
         check("1v 3v", "1V 2V 3V", expect!["ReplaceAllVoters({1, 3})"]);
         check("1v 3v", "1V 2 3V", expect!["RemoveNodes({2})"]);
-        check("1l", "1V", expect!["-"]);
-        check("1v 2l", "1V 2m", expect![[r#"SetNodes({2: RaftNode { address: "host-2:1" }})"#]]);
+        check("1v 2v", "1V 2m", expect![[r#"SetNodes({2: RaftNode { address: "host-2:1" }})"#]]);
     }
 
     #[test]
     fn the_leader_follows_progress_only_while_a_writer_awaits_a_vote() {
         let awaits = |writers: u32, voters: &[RaftId]| {
-            let member = |node| {
-                let part = if node <= writers { RaftRole::Voter } else { RaftRole::Learner };
-                Member { node, address: String::new(), part }
-            };
+            let member = |node| Member { node, address: String::new() };
             let voters = voters.iter().copied().collect();
             let now = Configuration { voters, ..Configuration::default() };
-            awaits_voter(&(1..=8).map(member).collect::<Vec<_>>(), &now)
+            awaits_voter(&(1..=writers).map(member).collect::<Vec<_>>(), &now)
         };
         assert!(awaits(2, &[1]) && awaits(6, &[1, 2, 3, 4, 9]));
         assert!(!awaits(2, &[1, 2]) && !awaits(6, &[1, 2, 3, 4, 5]));
@@ -164,7 +155,7 @@ mod tests {
 
     #[test]
     fn a_change_that_stopped_half_way_is_taken_up() {
-        let members = [Member { node: 1, address: "a".into(), part: RaftRole::Voter }];
+        let members = [Member { node: 1, address: "a".into() }];
         let node = RaftNode { address: "a".into() };
         let now = Configuration {
             nodes: [(1, node.clone()), (2, node)].into(),

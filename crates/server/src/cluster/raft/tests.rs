@@ -189,9 +189,9 @@ async fn a_node_that_is_far_behind_gets_a_snapshot_and_keeps_it() {
 
     let accounts: Vec<u64> = (0..20).collect();
     let second = cluster.start(2).await;
-    first.join(&second, v1::Role::Replica).await;
+    first.join(&second, v1::Role::Writer).await;
     second.until_accounts(&accounts).await;
-    second.until(|metrics| metrics.learners == [2] && metrics.voters == [1]).await;
+    second.until(|metrics| metrics.voters == [1, 2]).await;
     let state = second.plane.watch().borrow().clone();
     second.kill().await;
     first.kill().await;
@@ -205,39 +205,11 @@ async fn a_node_that_is_far_behind_gets_a_snapshot_and_keeps_it() {
     first.kill().await;
 }
 
-/// Below feature level 5, read replicas are learners.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_learners_forged_replies_neither_depose_nor_crash_the_leader() {
-    use openraft::{CommittedLeaderId, LogId, Vote, raft::AppendEntriesResponse as Reply};
-    let cluster = Cluster::new(2);
-    let (first, second) = (cluster.form(1).await.remove(0), cluster.start(2).await);
-    first.join(&second, v1::Role::Replica).await;
-    second.until(|metrics| metrics.learners == [2]).await;
-    let (term, far) = (first.plane.metrics().term, 1_000_000);
-    let forged: [Reply<RaftId>; 3] = [
-        Reply::HigherVote(Vote::new_committed(far, 2)),
-        Reply::PartialSuccess(Some(LogId::new(CommittedLeaderId::new(far, 1), u64::MAX))),
-        Reply::Conflict,
-    ];
-    for (account, reply) in (1..).zip(forged) {
-        *second.forgery.0.lock().unwrap() = Some(super::codec::encode(&reply).unwrap());
-        // Conflicts make the leader search back to the start of its log.
-        let enough = *second.forgery.1.borrow() + if account == 3 { 10 } else { 2 };
-        let mut replies = second.forgery.1.subscribe();
-        tokio::time::timeout(LIMIT, replies.wait_for(|it| *it >= enough)).await.unwrap().unwrap();
-        assert_eq!(first.plane.propose(&create_account(account), LIMIT).await, done());
-        assert_eq!(first.plane.metrics().term, term);
-    }
-    second.kill().await;
-    first.kill().await;
-}
-
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_follower_with_an_older_copy_of_its_directory_does_not_end_its_leader() {
-    let cluster = Cluster::new(2);
-    let first = cluster.form(1).await.remove(0);
-    let second = cluster.start(2).await;
-    first.join(&second, v1::Role::Replica).await;
+    let cluster = Cluster::new(3);
+    let mut nodes = cluster.form(3).await;
+    let (second, first) = (nodes.remove(1), &nodes[0]);
     assert_eq!(first.plane.propose(&create_account(10), LIMIT).await, done());
     second.until_accounts(&[10]).await;
     second.kill().await;
@@ -257,8 +229,9 @@ async fn a_follower_with_an_older_copy_of_its_directory_does_not_end_its_leader(
     second.until_accounts(&[10, 11, 12]).await;
     assert_eq!(first.plane.propose(&create_account(13), LIMIT).await, done());
     second.until_accounts(&[10, 11, 12, 13]).await;
-    second.kill().await;
-    first.kill().await;
+    for node in nodes.into_iter().chain([second]) {
+        node.kill().await;
+    }
 }
 
 fn copy_files(from: &Path, to: &Path) {

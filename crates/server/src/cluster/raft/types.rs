@@ -70,8 +70,6 @@ pub struct Member {
     pub node: u32,
     /// `host:port` of its gRPC listener.
     pub address: String,
-    /// How it takes part.
-    pub part: RaftRole,
 }
 
 /// How a node takes part in Raft.
@@ -79,7 +77,7 @@ pub struct Member {
 pub enum RaftRole {
     /// Votes, if there is room among the voters.
     Voter,
-    /// Receives the log only.
+    /// A read replica. It only proposes commands.
     Learner,
 }
 
@@ -95,7 +93,7 @@ pub trait ControlMachine: Clone + Send + Sync + 'static {
     /// # Errors
     /// When it is none; the machine is then as it was.
     fn restore(&mut self, state: &[u8]) -> Result<(), Malformed>;
-    /// Whom Raft's configuration should have. Empty before the cluster is initialized.
+    /// The writers that Raft's configuration should have. Empty before the cluster is initialized.
     fn members(&self) -> Vec<Member>;
 
     /// Returns the address of one of [`Self::members`]. Each Raft request looks it up.
@@ -103,8 +101,7 @@ pub trait ControlMachine: Clone + Send + Sync + 'static {
         self.members().into_iter().find(|member| member.node == node).map(|member| member.address)
     }
 
-    /// Whether `node` is a read replica. A removed one stays in Raft's configuration for a moment.
-    fn is_replica(&self, node: u32) -> bool {
-        self.members().iter().any(|member| member.node == node && member.part == RaftRole::Learner)
-    }
+    /// Whether `node` is a read replica. Raft's configuration in the data of an earlier release
+    /// lists the replicas, until a leader has taken them out.
+    fn is_replica(&self, node: u32) -> bool;
 }

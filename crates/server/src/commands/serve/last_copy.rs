@@ -14,7 +14,6 @@ use tokio::{
     task::spawn_blocking,
     time::{sleep, timeout},
 };
-use tonic::Code;
 use wire::v1;
 
 use super::{ServerError, replay};
@@ -169,8 +168,6 @@ async fn ask_writers(cluster: &Cluster) -> Starts {
             let asked = client.list_starts(v1::ListStartsRequest {});
             *starts = match timeout(cluster.control.call_timeout(), asked).await {
                 Ok(Ok(reply)) => Some(reply.into_inner().starts),
-                // A writer of an earlier release records no starts.
-                Ok(Err(status)) if status.code() == Code::Unimplemented => Some(Vec::new()),
                 Ok(Err(_)) | Err(_) => None,
             };
         }

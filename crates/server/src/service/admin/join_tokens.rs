@@ -4,10 +4,7 @@
 
 use data_encoding::{HEXLOWER, HEXLOWER_PERMISSIVE};
 use identity::Authority;
-use node::{
-    Node,
-    control::{JOIN_TOKEN_ID_BYTES, JOIN_TOKEN_REVOCATION_LEVEL},
-};
+use node::{Node, control::JOIN_TOKEN_ID_BYTES};
 use serde_json::{Value, json};
 use wire::v1::{self, ControlRefusal, control_command::Command};
 
@@ -67,12 +64,6 @@ fn summaries(node: &Node) -> Vec<v1::JoinTokenSummary> {
 
 async fn remove(cluster: &Cluster, id: Vec<u8>) -> Result<(), Error> {
     check_writer(cluster)?;
-    if cluster.rules().0.feature_level() < JOIN_TOKEN_REVOCATION_LEVEL {
-        return Err(Error::precondition(format!(
-            "revoking a join token needs feature level {JOIN_TOKEN_REVOCATION_LEVEL}: upgrade \
-             every node"
-        )));
-    }
     let command = Command::RevokeJoinToken(v1::RevokeJoinToken { id: id.clone() });
     match control::propose(&cluster.control, command).await {
         Ok(_) => {}

@@ -55,8 +55,7 @@ impl From<keys::Error> for Error {
         match error {
             E::Command(error) => error.into(),
             E::Stopping(_) | E::Pki(_) => Self::unavailable(error),
-            E::FeatureLevel
-            | E::NextKekMissing(_)
+            E::NextKekMissing(_)
             | E::NoNewKek(_)
             | E::ReplacedKek(_)
             | E::RingFull

@@ -108,9 +108,7 @@ async fn join_token(
         0 => TOKEN_VALID_MS,
         ms => ms.min(TOKEN_VALID_MS_MAX),
     };
-    let level = cluster.rules().0.feature_level();
-    let mark = if level >= writer_proof::FEATURE_LEVEL { writer_proof::TOKEN_MARK } else { "" };
-    let secret = format!("{mark}{}", HEXLOWER.encode(&random::bytes::<32>()));
+    let secret = writer_proof::TOKEN_MARK.to_owned() + &HEXLOWER.encode(&random::bytes::<32>());
     check_writer(cluster)?;
     let create = v1::CreateJoinToken {
         hash: token_hash(&secret).to_vec(),

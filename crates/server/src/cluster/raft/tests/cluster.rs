@@ -93,16 +93,13 @@ impl ControlMachine for Toy {
     }
 
     fn members(&self) -> Vec<Member> {
-        let member = |entry: &RosterEntry| Member {
-            node: entry.node,
-            address: entry.grpc_address.clone(),
-            part: if entry.role() == v1::Role::Writer {
-                RaftRole::Voter
-            } else {
-                RaftRole::Learner
-            },
-        };
+        let member =
+            |entry: &RosterEntry| Member { node: entry.node, address: entry.grpc_address.clone() };
         self.0.roster.iter().map(member).collect()
+    }
+
+    fn is_replica(&self, node: u32) -> bool {
+        self.0.roster.iter().any(|it| it.node == node && it.role() == v1::Role::Replica)
     }
 }
 
@@ -128,18 +125,13 @@ pub(super) struct Running {
     stop: oneshot::Sender<()>,
     /// How many answers to proposals are still to be lost on their way.
     pub(super) lose: Arc<AtomicUsize>,
-    /// Replaces the replies to entries, and counts them.
-    pub(super) forgery: Arc<Forgery>,
     server: JoinHandle<()>,
 }
-
-pub(super) type Forgery = (StdMutex<Option<Vec<u8>>>, tokio::sync::watch::Sender<usize>);
 
 /// The service, some of whose answers to proposals are lost.
 struct Lossy {
     inner: RaftService,
     lose: Arc<AtomicUsize>,
-    forgery: Arc<Forgery>,
 }
 
 #[tonic::async_trait]
@@ -148,10 +140,6 @@ impl Raft for Lossy {
         &self,
         request: Request<RaftMessage>,
     ) -> Result<Response<RaftMessage>, Status> {
-        if let Some(payload) = self.forgery.0.lock().unwrap().clone() {
-            self.forgery.1.send_modify(|replies| *replies += 1);
-            return Ok(Response::new(RaftMessage { payload }));
-        }
         self.inner.append_entries(request).await
     }
 
@@ -252,10 +240,9 @@ impl Cluster {
                 _ => Ok(()),
             }),
         };
-        let (lose, forgery) = (Arc::new(AtomicUsize::new(0)), Arc::<Forgery>::default());
+        let lose = Arc::new(AtomicUsize::new(0));
         let inner = RaftService::new(plane.local.clone(), peers);
-        let service =
-            RaftServer::new(Lossy { inner, lose: Arc::clone(&lose), forgery: forgery.clone() });
+        let service = RaftServer::new(Lossy { inner, lose: Arc::clone(&lose) });
         let ca_pem = to_pem(self.authority.certificate());
         let router = tls::server(&identity, &ca_pem).unwrap().add_service(service);
         let (stop, stopped) = oneshot::channel::<()>();
@@ -268,7 +255,7 @@ impl Cluster {
                 _ = stopped => {}
             }
         });
-        Running { node, address, plane, store, stop, lose, forgery, server }
+        Running { node, address, plane, store, stop, lose, server }
     }
 
     /// Starts a node again and tells the others where it is.
