@@ -79,7 +79,7 @@ impl Node {
 
     /// Records this start, unless it is recorded or the node may not write it yet.
     pub(crate) fn record_start(&mut self, now: Timestamp) -> Option<Effect> {
-        let id = self.start_id.filter(|_| self.control.feature_level() >= starts::FEATURE_LEVEL)?;
+        let id = self.start_id?;
         self.may_write().ok()?;
         let (author, writes) = starts::record(self.vector().inc(self.me), id);
         let persist = self.commit(now, author, CallIds::default(), starts::ACTION, writes).ok()?;

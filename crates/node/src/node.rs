@@ -275,7 +275,7 @@ impl Node {
             Err(error) => {
                 let writes = identity::missed_removal(&self.identity, &ctx, &command, &error);
                 let ids = CallIds { request_id: &request_id, traceparent };
-                // Only an item that the cluster's feature level lacks can be refused here.
+                // A field that the cluster's feature level lacks would be refused here.
                 let persist =
                     self.commit(now, caller.author(), ids, &command.missed_action(), writes);
                 let persist = persist.ok().flatten().into_iter();
@@ -357,7 +357,7 @@ impl Node {
             return Err(Refusal::TooLarge);
         }
         let level = self.control.feature_level();
-        let is_too_new = |write| self.features.level_of_write(write) > level;
+        let is_too_new = |write: &Write| self.features.level_of(&write.key) > level;
         if level < identity::FEATURE_LEVEL && writes.iter().any(is_too_new) {
             return Err(Refusal::FeatureLevel);
         }

@@ -115,18 +115,17 @@ impl World {
         (FreshnessLimits { max_staleness_ms: 0, lease_ms }, is_static)
     }
 
-    /// Sets the chosen profile, or the part of it that the cluster's feature level has.
+    /// Sets the chosen profile.
     pub(crate) fn set_profile(&mut self) {
         let Some(choice) = self.choice else { return };
         let lease_ms = self.profile_lease_ms.unwrap_or(2 * self.shortest_lease_ms());
-        let plain = v1::Profile { lease_ms, ..Default::default() };
-        let chosen = v1::Profile {
+        let profile = v1::Profile {
+            lease_ms,
             deadline_for_all: choice == Choice::Deadline,
             static_ms: if choice == Choice::Static { u64::MAX } else { 0 },
-            ..plain.clone()
+            ..Default::default()
         };
         let control = self.authority.newest();
-        let profile = if control.supports_profile(Some(&chosen)) { chosen } else { plain };
         let current = control.profile().map(|it| v1::Profile { epoch: 0, ..it.clone() });
         if current.as_ref() != Some(&profile) {
             self.authority.set_profile(profile);

@@ -95,7 +95,7 @@ impl ControlState {
         self.cancel_next_kek();
         let ca_key = v1::Sealed { data_key: self.kek_generation(), ..ca_key };
         self.admit(first_node);
-        (self.shared_epoch, self.viewer) = (if self.has_fleet() { self.epoch } else { 0 }, None);
+        (self.shared_epoch, self.viewer) = (self.epoch, None);
         (self.ca_certificate, self.ca_key) = (ca_certificate, Some(ca_key));
         self.key_ring.token_mac_key = token_mac_key.to_vec();
         self.ca_history = None;
@@ -126,7 +126,7 @@ impl ControlState {
     pub fn confirm_old_stopped(&mut self) {
         let old = self.departing().filter(|entry| entry.predates_restore());
         for node in old.map(|entry| entry.node).collect::<Vec<_>>() {
-            // Only a state below feature level 4 refuses, and the node then stays listed.
+            // A refusal leaves the node listed.
             let _refused = self.note_stopped(node);
         }
     }

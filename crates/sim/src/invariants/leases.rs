@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use crdt::{Dot, NodeId, VersionVector, advance, dominates};
-use node::{Scope, Stage, control::OUTAGE_LEVEL};
+use node::{Scope, Stage};
 
 use super::Invariant;
 use crate::fact::{Fact, View, Wait};
@@ -15,8 +15,6 @@ use crate::fact::{Fact, View, Wait};
 pub(super) struct Leases {
     /// The writes without which each node must not serve.
     needed: BTreeMap<NodeId, VersionVector>,
-    /// The nodes that were removed before the feature level that tracks writers; `None` until then.
-    untracked: Option<Vec<NodeId>>,
 }
 
 impl Leases {
@@ -29,11 +27,10 @@ impl Leases {
     /// Requires the writes of a successful wait at every node that the wait claims to cover.
     fn require_everywhere(&mut self, view: View<'_>, wait: &Wait) {
         let Some(asked) = &view.hosts[wait.at].node else { return };
-        let Some(mut excused) = self.untracked.clone() else { return };
         if wait.stage != Stage::Visible || !matches!(wait.scope, Scope::All | Scope::Serving) {
             return;
         }
-        excused.extend(asked.may_still_serve().map(|entry| entry.node));
+        let excused = Vec::from_iter(asked.may_still_serve().map(|entry| entry.node));
         for host in view.hosts.iter().filter(|host| !excused.contains(&host.id)) {
             self.require(host.id, &wait.token);
         }
@@ -46,10 +43,6 @@ impl Invariant for Leases {
     }
 
     fn see(&mut self, view: View<'_>, fact: &Fact<'_>) -> Result<(), String> {
-        if self.untracked.is_none() && view.control.feature_level() >= OUTAGE_LEVEL {
-            let ids = view.hosts.iter().map(|host| host.id);
-            self.untracked = Some(ids.filter(|id| view.control.is_removed(*id)).collect());
-        }
         if let Fact::WaitEnded { wait, outcome, .. } = fact {
             for fenced in outcome.fenced() {
                 self.require(fenced.node, &wait.token);
