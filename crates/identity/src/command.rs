@@ -72,15 +72,12 @@ impl Command {
 /// # Errors
 /// Each [`Error`].
 pub fn execute(identity: &Identity, ctx: &Ctx<'_>, command: &Command) -> Result<Outcome, Error> {
-    let is_own_call = reliance::begins_footprint(identity);
     let is_nested = crate::merge::footprint::is_collecting();
     let mut outcome = reliance::follow(identity, (ctx, command), || {
         let mut outcome = command.run(identity, ctx)?;
         if let Outcome::Write { writes, reply: _ } = &mut outcome {
             if !is_nested {
                 crate::merge::missed::check_rename(identity, command, writes)?;
-            }
-            if is_own_call {
                 timed::repeat::check(identity, command, writes)?;
                 crate::merge::missed::reach_namesakes(identity, ctx, command, writes);
             }

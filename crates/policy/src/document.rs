@@ -169,13 +169,6 @@ impl Document {
         self.has_exceptions
     }
 
-    /// Returns true if a valid identity policy has a resource ARN with fewer than six fields.
-    pub fn has_short_arn(text: &str) -> bool {
-        // Such ARNs are the only difference between the grammars of the two kinds.
-        let parses = |kind| Parser::new(text, kind).document_up_to(text.len(), |_| Ok(())).is_ok();
-        !parses(DocumentKind::Session) && parses(DocumentKind::Identity)
-    }
-
     /// The text as it was given.
     pub fn text(&self) -> &str {
         &self.text

@@ -116,8 +116,8 @@ const BUGS: &[Bug] = &[
         checker: "decisions",
         edits: &[(
             "crates/identity/src/merge/conflict/cause/reject.rs",
-            "!revocations::is_enabled(identity)",
-            "revocations::is_enabled(identity)",
+            "let mut valid = valid(identity, key);",
+            "if before.is_some() { return Ok(before) }\nlet mut valid = valid(identity, key);",
         )],
     },
     Bug {

@@ -4,7 +4,7 @@
 use sha2::{Digest, Sha256};
 
 use super::revocation::{ANY_SUBJECT, own_subject, subject_of};
-use crate::{Caller, Identity, console::SELF_SERVICE_LEVEL};
+use crate::Caller;
 
 /// Returns the hashes behind a caller, or `None` if its chain began before nodes recorded them.
 pub(crate) fn of(caller: &Caller) -> Option<Vec<u64>> {
@@ -19,8 +19,8 @@ pub(crate) fn of(caller: &Caller) -> Option<Vec<u64>> {
 }
 
 /// Returns the hashes for a credential that the caller obtains.
-pub(super) fn to_inherit(identity: &Identity, caller: &Caller) -> Vec<u64> {
-    of(caller).filter(|_| identity.feature_level() >= SELF_SERVICE_LEVEL).unwrap_or_default()
+pub(super) fn to_inherit(caller: &Caller) -> Vec<u64> {
+    of(caller).unwrap_or_default()
 }
 
 /// Ignores case. The hash can be short, because a collision only refuses an approver.

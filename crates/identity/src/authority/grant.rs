@@ -58,7 +58,7 @@ impl Authority {
     ) -> Self {
         let grant = || signed(identity, ctx, role, kind);
         let subject = revocation::subject_of(ctx.caller);
-        let federated_names = super::federated_names::to_inherit(identity, ctx.caller);
+        let federated_names = super::federated_names::to_inherit(ctx.caller);
         let recorded = Self::recorded(identity, (ctx.caller.account, ctx.now), grant);
         Self { subject, federated_names, ..recorded }
     }

@@ -10,7 +10,7 @@ use model::{Credential, KeyRef, Timestamp, UniqueId, UniqueIdKind, instance::Ses
 use wire::{Message as _, v1};
 
 use super::{
-    Authority, FEATURE_LEVEL, Record, admission,
+    Authority, Record, admission,
     pruned::{self, PRUNED_MAX},
     rely_on_rights,
     revocation::RETAIN_MS,
@@ -29,9 +29,6 @@ use crate::{
         web_identity::{self, AssumeRoleWithWebIdentity, VerifiedToken},
     },
 };
-
-/// The feature level from which an issue can be brief.
-const BRIEF_LEVEL: u32 = 4;
 
 /// A request for a credential. For the unsigned kinds, the caller is a node in the role's account.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -113,7 +110,7 @@ pub(crate) fn issue(identity: &Identity, ctx: &Ctx<'_>, issue: &Issue) -> Result
 /// Makes the issue of a new session brief if the node has a backlog. A brief issue is doubted more
 /// often, so any node must be able to decide the request again from the token.
 pub(crate) fn abridge(identity: &Identity, mut claims: v1::SessionClaims) -> v1::SessionClaims {
-    if identity.feature_level() < BRIEF_LEVEL || !identity.doubts().has_backlog() {
+    if !identity.doubts().has_backlog() {
         return claims;
     }
     let Some(mut authority) = Authority::decode(&claims.authority) else { return claims };
@@ -137,8 +134,8 @@ pub(crate) fn record_session(
     writes: &mut Writes,
 ) -> Result<(), Error> {
     let (token, key_id) = (credentials.session_token.expose(), credentials.access_key_id.as_str());
-    // Below feature level 4, no footprint keeps the claims. A session that has expired here may
-    // still be valid by another node's clock.
+    // The footprint may lack the claims. A session that has expired here may still be valid by
+    // another node's clock.
     let opened = || open_claims(ctx.keys, token, key_id, Timestamp::from_ms(0)).ok();
     let claims = footprint::take_minted(key_id).or_else(opened);
     let session = claims.as_ref().and_then(read_claims).ok_or(Error::InvalidClientTokenId)?;
@@ -191,8 +188,7 @@ fn permit(
     if let Some(record) = &authority.record {
         write_record(identity, ctx, record, writes);
     }
-    let is_stored = identity.feature_level() >= FEATURE_LEVEL;
-    Ok(if is_stored { authority.issued_by(identity, ctx).encode() } else { Vec::new() })
+    Ok(authority.issued_by(identity, ctx).encode())
 }
 
 fn unsigned<'a>(ctx: &Ctx<'a>) -> Result<Unsigned<'a>, Error> {

@@ -18,7 +18,7 @@ use super::{
 use crate::{
     Accounts, Ctx, Identity, KeyRing, RequestContext,
     authz::authorize::{Extra, decide, entity_keys},
-    merge::{footprint, reencrypted::is_reencryption, revocations},
+    merge::{footprint, reencrypted::is_reencryption},
     state::{Writes, entity::Entity, field::LOGIN_PROFILE},
 };
 
@@ -62,9 +62,6 @@ impl Authority {
 
     /// Returns the encoded authority of an access request. It outlasts the requester's access key.
     pub(crate) fn of_request(identity: &Identity, ctx: &Ctx<'_>, action: &str) -> Vec<u8> {
-        if !revocations::is_enabled(identity) {
-            return Self::of_write(identity, ctx, Needs::default());
-        }
         let mut grant = lasting(identity, ctx, &[action]);
         grant.issuer.iter_mut().for_each(|issuer| issuer.access_key.clear());
         let own = Self::without_grant(identity).issued_by(identity, ctx);

@@ -40,8 +40,6 @@ use crate::{
     state::{Writes, entity::Entity, field::ISSUED},
 };
 
-/// The feature level from which nodes record issues and store authorities.
-pub(crate) const FEATURE_LEVEL: u32 = 3;
 /// The largest grant that a credential holds. Each request repeats its session token in a header.
 const GRANT_BYTES_MAX: usize = 4096;
 
@@ -159,19 +157,15 @@ impl Authority {
         grant: impl FnOnce() -> v1::Grant,
     ) -> Self {
         let plain = Self::without_grant(identity);
-        let node = identity.node().filter(|_| identity.feature_level() >= FEATURE_LEVEL);
-        let Some(node) = node else { return plain };
+        let Some(node) = identity.node() else { return plain };
         let grant = Some(grant().encode_to_vec()).filter(|bytes| bytes.len() <= GRANT_BYTES_MAX);
         let record = Some(Record::new(&plain.seen, node, account, now));
         Self { record, grant: Secret::new(grant.unwrap_or_default()), ..plain }
     }
 
     /// Returns the bytes to store with a credential that an ordinary write creates. A concurrent
-    /// revocation doubts that write, so it needs no record. Below feature level 3 they are empty.
+    /// revocation doubts that write, so it needs no record.
     pub(crate) fn of_write(identity: &Identity, ctx: &Ctx<'_>, needs: Needs) -> Vec<u8> {
-        if identity.feature_level() < FEATURE_LEVEL {
-            return Vec::new();
-        }
         Self { needs, ..Self::without_grant(identity) }.issued_by(identity, ctx).encode()
     }
 
@@ -179,7 +173,7 @@ impl Authority {
     pub(crate) fn issued_by(self, identity: &Identity, ctx: &Ctx<'_>) -> Self {
         Self {
             subject: revocation::subject_of(ctx.caller),
-            federated_names: federated_names::to_inherit(identity, ctx.caller),
+            federated_names: federated_names::to_inherit(ctx.caller),
             origin: ctx.caller.chain().collect(),
             issuer: ctx.caller.arn(identity).to_string(),
             ..self.needing(&Needs::default(), ctx.caller)

@@ -23,8 +23,6 @@ use crate::{
     },
 };
 
-/// The feature level from which nodes read summaries. Below it, a writer prunes nothing.
-pub(crate) const FEATURE_LEVEL: u32 = 4;
 /// The records that one transaction removes.
 pub(super) const PRUNED_MAX: usize = 32;
 
@@ -52,7 +50,7 @@ impl Summary {
 }
 
 /// Returns true if an account's pruned marks of roles include one from `since_ms` or later.
-pub(super) fn has_role_mark(identity: &Identity, account: AccountId, since_ms: u64) -> bool {
+pub(crate) fn has_role_mark(identity: &Identity, account: AccountId, since_ms: u64) -> bool {
     let scopes = format!("{} ", SESSIONS_REVOKED.tag());
     let prefix = PRUNED.key_of(account, model::UniqueId::root(account), &scopes);
     let is_later = |sides| read::<v1::Pruned, _>(sides).may().any(|it| since_ms <= it.latest_ms);
@@ -79,9 +77,6 @@ pub(super) fn prune(
     identity: &Identity,
     records: impl Iterator<Item = (Box<[u8]>, u64)>,
 ) {
-    if identity.feature_level() < FEATURE_LEVEL {
-        return;
-    }
     let mut summary = None;
     for (record, at_ms) in records.take(PRUNED_MAX) {
         let Ok(key) = KeyRef::from_bytes(&record) else { continue };

@@ -151,22 +151,6 @@ pub(crate) fn mark_qualifiers(caller: &Caller) -> Option<Vec<String>> {
     Some(roles.flat_map(of_role).collect())
 }
 
-/// Returns true if a mark may end an approval from before feature level 3. Such an approval omits
-/// the earlier roles of the approver's chain, so a later mark of any role counts.
-pub(crate) fn ends_old_approval(identity: &Identity, approval: &v1::DelegationApproval) -> bool {
-    let is_chained = approval.provider.is_empty() && !approval.session_name.is_empty();
-    let has_later_mark = |account: &AccountId| {
-        let marks = key(&SESSIONS_REVOKED, *account, "");
-        pruned::has_role_mark(identity, *account, approval.issued_ms)
-            || identity.slots(&marks).any(|(_, sides)| {
-                read::<v1::Number, _>(sides).may().any(|at| approval.issued_ms <= at.number)
-            })
-    };
-    approval.authority.is_empty()
-        && is_chained
-        && identity.organization().is_some_and(|all| all.accounts().iter().any(has_later_mark))
-}
-
 /// Returns true if a mark ends a credential that is not a session.
 pub(super) fn ends_token(identity: &Identity, authority: &Authority) -> bool {
     role_names::depend_on(identity, authority.origin.iter().copied(), || authority.subject.clone());

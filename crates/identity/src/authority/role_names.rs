@@ -8,7 +8,7 @@ use model::{Timestamp, UniqueId, UniqueIdKind, fold};
 use super::revocation::{key, mark, qualifier, subject_hash};
 use crate::{
     Identity,
-    merge::{fact::Fact, footprint, marker::Marker, revocations},
+    merge::{fact::Fact, footprint, marker::Marker},
     state::{
         Writes,
         entity::Entity,
@@ -50,8 +50,7 @@ pub(crate) fn depend_on(
         it.id.kind() == Some(UniqueIdKind::Role)
             && names().any(|name| !identity.doubts().is_stable(&name.dot))
     };
-    let counts = footprint::is_collecting() && revocations::is_enabled(identity);
-    for role in chain.filter(|it| counts && is_new_role(it)) {
+    for role in chain.filter(|it| footprint::is_collecting() && is_new_role(it)) {
         let (word, subjects) = (word(&identity.face(role).name), subjects());
         let marks = subjects.split_whitespace().map(|hash| format!("{word} {hash}"));
         let marker = |mark: String| Marker::Exclusive(UniqueId::root(role.account), &mark).id();

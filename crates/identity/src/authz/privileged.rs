@@ -30,8 +30,7 @@ use crate::{
     merge::{
         footprint::{depend_on, without_copying},
         marker::Marker,
-        record::{FEATURE_LEVEL, keys_of, note_unprivileged},
-        revocations,
+        record::{keys_of, note_unprivileged},
     },
     state::{entity::Entity, field::TRUST_POLICY},
 };
@@ -148,10 +147,6 @@ pub(crate) fn key_for(
     if !GUARDED.contains(&action) || keys_of(layers.sources(), action).all(|key| key != KEY) {
         return None;
     }
-    // Below this level, no node would detect a concurrent gain.
-    if identity.feature_level() < FEATURE_LEVEL {
-        return Some((KEY.to_owned(), ContextValue::Unknown));
-    }
     let reached = reached_unless_privileged(identity, entity, &mut |_, _| Applies::Whole);
     let value = ContextValue::Known(vec![reached.is_none().to_string()]);
     reached.into_iter().flatten().for_each(|(it, seen)| rely_on(identity, it, seen));
@@ -210,13 +205,9 @@ fn rely_on(identity: &Identity, entity @ Entity { account, id }: Entity, seen: S
     let gains =
         reached.chain([id, UniqueId::root(account)]).filter_map(|id| Marker::Gains(id).id());
     depend_on(Marker::NewRoles(account).id().filter(|_| seen.contains('\n')));
-    if revocations::is_enabled(identity) {
-        let is_known = identity.feature_level() >= CONTROL_LEVEL;
-        let probe = if is_known { Probe::Control } else { Probe::Commands };
-        note_unprivileged(entity, (probe, seen), gains);
-    } else {
-        depend_on(gains);
-    }
+    let is_known = identity.feature_level() >= CONTROL_LEVEL;
+    let probe = if is_known { Probe::Control } else { Probe::Commands };
+    note_unprivileged(entity, (probe, seen), gains);
 }
 
 /// Returns a user and the roles that it may reach, each with its lines for

@@ -6,7 +6,6 @@ use std::cmp::Reverse;
 
 use wire::v1;
 
-use super::SELF_SERVICE_LEVEL;
 use crate::{
     Identity,
     state::{Writes, entity::Entity, field::RECENT_SIGN_INS},
@@ -27,12 +26,10 @@ pub(super) fn add(
     (owner, node): (Entity, u32),
     sign_in: &v1::RecentSignIn,
 ) {
-    if identity.feature_level() >= SELF_SERVICE_LEVEL {
-        let node = &node.to_string();
-        let before = identity.read_of(&RECENT_SIGN_INS, owner, node);
-        let sign_ins = newest(before.may().flat_map(|side| &side.sign_ins).chain([sign_in]));
-        writes.put_of(&RECENT_SIGN_INS, owner.id, node, &v1::RecentSignIns { sign_ins });
-    }
+    let node = &node.to_string();
+    let before = identity.read_of(&RECENT_SIGN_INS, owner, node);
+    let sign_ins = newest(before.may().flat_map(|side| &side.sign_ins).chain([sign_in]));
+    writes.put_of(&RECENT_SIGN_INS, owner.id, node, &v1::RecentSignIns { sign_ins });
 }
 
 fn newest<'a>(sign_ins: impl Iterator<Item = &'a v1::RecentSignIn>) -> Vec<v1::RecentSignIn> {

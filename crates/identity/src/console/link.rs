@@ -3,9 +3,8 @@
 //! **Invariants.** A link takes the password's place in the login profile. So a new password, a new
 //! link, a deletion or a conflict ends it, and two concurrent uses leave no working password.
 
-use crdt::Write;
-use model::{AccountId, Key, Secret, Timestamp, UniqueId, UserName};
-use wire::{Message as _, v1};
+use model::{AccountId, Secret, Timestamp, UniqueId, UserName};
+use wire::v1;
 
 use super::{Purpose, calling_node};
 use crate::{
@@ -17,10 +16,7 @@ use crate::{
     },
     error::SelfServiceFault,
     merge::{
-        fact::Fact,
-        footprint::without_copying,
-        missed::returning,
-        preconditions::{NEW_DEVICES, declare},
+        fact::Fact, footprint::without_copying, missed::returning, preconditions::NEW_DEVICES,
         reliance,
     },
     state::{
@@ -143,7 +139,7 @@ pub(crate) fn create(
         for device in returning::devices(identity, (ctx.caller, "CreateSignInLink"), user) {
             writes.remove_of(&MFA_OWNER, device.id, "");
         }
-        declare(identity, &mut writes, user.id, Fact::Overrules(NEW_DEVICES));
+        writes.declare(user.id, Fact::Overrules(NEW_DEVICES));
     }
     let mut writes = writes.finish();
     reliance::tell(identity, ctx, &actions, &mut writes)?;
@@ -172,12 +168,6 @@ pub(crate) fn set_password(
 /// Names the author of a link's use. Its transaction names the root user, as which a node acts.
 pub(crate) fn holder(action: &str) -> Option<String> {
     (action == "UseSignInLink").then(|| "the recipient or creator of a sign-in link".to_owned())
-}
-
-/// Returns true if a write stores a link.
-pub(crate) fn is_in(Write { key, value }: &Write) -> bool {
-    let value = value.as_deref().filter(|_| Key::tag_of(key) == Some(LOGIN_PROFILE.tag()));
-    value.is_some_and(|value| v1::LoginProfile::decode(value).is_ok_and(|it| it.link.is_some()))
 }
 
 /// Returns the authority of a stored link, if the link is valid.

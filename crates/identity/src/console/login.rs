@@ -178,7 +178,7 @@ impl Step<'_> {
         }
         let authority = Authority::without_grant(identity);
         let pending = self.cookie(owner, SECOND_FACTOR_WITHIN_MS, None, &authority)?;
-        // Below feature level 2 this write fails like the others, so guesses learn nothing there.
+        // This outcome writes like the others, so a refused write tells a guesser nothing.
         write_decoy(&mut self.writes, identity, ctx);
         Purpose::SecondFactor.seal(ctx.keys, ctx.entropy, &pending).map(Attempt::NeedsSecondFactor)
     }

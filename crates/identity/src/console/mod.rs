@@ -1,8 +1,7 @@
 //! Sign-in to the web console: passwords, second factors, lockout and sessions.
 //!
 //! **Invariants.** Each sealed token is bound to one purpose, so no node of any release accepts one
-//! as an STS session token. Every sign-in writes a field of feature level 2, so no console session
-//! exists while an older node is a member.
+//! as an STS session token.
 //!
 //! **Must not know:** HTTP, pages, signature algorithms.
 
@@ -28,8 +27,6 @@ use wire::{Message, v1};
 
 use crate::{Ctx, Error, KeyRing};
 
-/// The feature level of users' links, the MFA requirement and the history of sign-ins.
-pub(crate) const SELF_SERVICE_LEVEL: u32 = 4;
 /// The longest session that a node may be configured to issue, in seconds.
 pub const SESSION_SECS_MAX: u64 = 12 * 3600;
 

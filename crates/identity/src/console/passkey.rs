@@ -21,8 +21,6 @@ use crate::{
 /// The path in a passkey's serial number.
 pub const PATH: &str = "/passkey/";
 
-/// The level from which a node stores a passkey's transports.
-const TRANSPORTS_LEVEL: u32 = 5;
 const CHALLENGE_VALID_MS: u64 = 15 * 60_000;
 
 /// A usable passkey.
@@ -108,7 +106,6 @@ pub(crate) fn register(
         user_credential::owner_with(identity, ctx, "iam:EnableMFADevice", None, extra)
     };
     let owner = permit("Create").and_then(|_| permit("Activate"))?;
-    // INVARIANT: a console session implies feature level 2, which passkeys need.
     ctx.caller.console().ok_or_else(|| refusal("Only a console session can add a passkey."))?;
     user_credential::check_owner(identity, owner)?;
     if usable(identity, ctx.caller).iter().any(|other| other.credential.id == credential.id) {
@@ -120,9 +117,7 @@ pub(crate) fn register(
     let name = format!("{label}-{}", ctx.entropy.text("passkey-name", UniqueId::BASE32, 12));
     let mut writes = Writes::new(owner.account);
     entity::create(&mut writes, id, ctx.now, &name, PATH);
-    let mut credential = credential.clone();
-    credential.transports.retain(|_| identity.feature_level() >= TRANSPORTS_LEVEL);
-    writes.put(&MFA_SEED, id, &v1::MfaSeed { seed: None, passkey: Some(credential) });
+    writes.put(&MFA_SEED, id, &v1::MfaSeed { seed: None, passkey: Some(credential.clone()) });
     writes.put(&MFA_OWNER, id, &v1::Text { text: owner.id.to_string() });
     let (last_step, enabled_ms) = (u64::from(*sign_count), ctx.now.ms());
     writes.put(&MFA_COUNTER, id, &v1::MfaCounter { last_step, drift: 0, enabled_ms });

@@ -124,7 +124,6 @@ pub(crate) fn set_password(
     let (root, mut writes) = (root(account), Writes::new(account));
     let profile = login_profile::set_password(&mut writes, identity, ctx, root, password)?;
     writes.put(&LOGIN_PROFILE, root.id, &v1::LoginProfile { email: email.0.clone(), ..profile });
-    // This field also makes the transaction wait for feature level 2.
     login::mark_used(&mut writes, identity, root, token.expose(), ctx.now);
     if let Some(authority) = Authority::decode(&link.authority) {
         authority.vouch_for(identity, &mut writes);

@@ -35,10 +35,6 @@ pub const SERVICE: &str = "writ.amazonaws.com";
 pub const OPERATIONS_SERVICE: &str = "writ-operations.amazonaws.com";
 /// The prefix that distinguishes their ids from those of other service-specific credentials.
 pub const ID_PREFIX: &str = "APIK";
-/// Nodes of a lower level cannot decode a transaction whose author used an API key.
-pub(crate) const FEATURE_LEVEL: u32 = 2;
-/// Nodes of a lower level would refuse a key for operations.
-pub(crate) const OPERATIONS_LEVEL: u32 = 4;
 
 pub(crate) const REVOKE: &str = "iam:DeleteServiceSpecificCredential";
 const PREFIX: &str = "writ_";

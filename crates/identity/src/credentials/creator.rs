@@ -22,7 +22,6 @@ use crate::{
     },
 };
 
-const FEATURE_LEVEL: u32 = 3;
 /// The qualifier of the root user's record of the account itself, and that kind's word. The record
 /// stays, because the first root key can create any other credential.
 const ACCOUNT: &str = "account";
@@ -90,9 +89,6 @@ impl Search {
 
 /// Adds the records of the credentials that a command's writes create, change or delete.
 pub(crate) fn record(identity: &Identity, ctx: &Ctx<'_>, writes: &mut Vec<Write>) {
-    if identity.feature_level() < FEATURE_LEVEL {
-        return;
-    }
     let is_node = matches!(ctx.caller.credential, Credential::Node(_));
     let record = |Write { key, value }: &Write| {
         let slot = Slot::of(key)?;

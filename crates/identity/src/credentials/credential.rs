@@ -25,6 +25,7 @@ use crate::{
     credentials::access_key::Status,
     encoding::PADDED,
     iam::tag::Tag,
+    merge::earlier_levels,
     state::{
         entity::Entity,
         field::{ACCESS_KEY, ACCESS_KEY_STATUS},
@@ -282,7 +283,7 @@ pub(crate) fn seal_claims(
     claims: &mut v1::SessionClaims,
     token_bytes_min: usize,
 ) -> Option<String> {
-    if has_level_2_limits(claims) {
+    if earlier_levels::has_level_2_limits(claims) {
         claims.policy_arns.resize(claims.policy_ids.len() + 1, String::new());
     }
     claims.padding.clear();
@@ -291,12 +292,6 @@ pub(crate) fn seal_claims(
     let aad = token_aad(&claims.access_key_id);
     let sealed = keys.seal_token(&aad, &claims.encode_to_vec(), entropy, "session-token-nonce")?;
     Some(PADDED.encode(sealed.encode_to_vec()))
-}
-
-/// Returns true if the claims have limits that a node of feature level 1 would ignore. Such claims
-/// carry one surplus policy ARN, for which that node rejects the token.
-fn has_level_2_limits(claims: &v1::SessionClaims) -> bool {
-    !claims.scope_policies.is_empty() || !claims.origin.is_empty()
 }
 
 /// Opens a session token: what it claims, if it belongs to the access key and has not expired.
@@ -420,7 +415,9 @@ pub(crate) fn read_claims(claims: &v1::SessionClaims) -> Option<Caller> {
     let policy_ids: Vec<UniqueId> =
         claims.policy_ids.iter().map(|id| id.parse().ok()).collect::<Option<_>>()?;
     // A token of an older node names its policies by ARN only: whose they are is not known.
-    if policy_ids.len() + usize::from(has_level_2_limits(claims)) != claims.policy_arns.len() {
+    if policy_ids.len() + usize::from(earlier_levels::has_level_2_limits(claims))
+        != claims.policy_arns.len()
+    {
         return None;
     }
     let Origin { parent_key, federation, delegation, task } = Origin::of(claims, principal)?;

@@ -19,7 +19,6 @@ use crate::{
     Read, Reply,
     authz::authorize::{decide, decide_granted, demand_granted, denied, resource_tags},
     command::execute,
-    console::SELF_SERVICE_LEVEL,
     credentials::{
         password::{self, Hash, Password},
         password_policy::{PasswordRule, Rules, USED_PASSWORDS_MAX},
@@ -265,19 +264,14 @@ pub(crate) fn create(
         Some(password) => set_password(&mut writes, identity, ctx, user, password)?,
         None => v1::LoginProfile { created_ms: now_ms, changed_ms: now_ms, ..Default::default() },
     };
-    let profile = with_reset(identity, profile, *reset == Reset::Required);
+    let profile = with_reset(profile, *reset == Reset::Required);
     put(&mut writes, identity, user, &profile);
     Ok(Outcome::written(writes, Reply::CreateLoginProfile(show(identity, user, &profile))))
 }
 
 /// A required reset also permits itself, or the user could never sign in.
-fn with_reset(
-    identity: &Identity,
-    profile: v1::LoginProfile,
-    reset_required: bool,
-) -> v1::LoginProfile {
-    let allows_reset = reset_required && identity.feature_level() >= SELF_SERVICE_LEVEL;
-    v1::LoginProfile { reset_required, allows_reset, ..profile }
+fn with_reset(profile: v1::LoginProfile, reset_required: bool) -> v1::LoginProfile {
+    v1::LoginProfile { reset_required, allows_reset: reset_required, ..profile }
 }
 
 fn show(identity: &Identity, user: Entity, profile: &v1::LoginProfile) -> LoginProfile {
@@ -330,7 +324,7 @@ pub(crate) fn update(
         changed.reset_required = *reset == Reset::Required;
     }
     let is_required = changed.reset_required;
-    let changed = with_reset(identity, changed, is_required);
+    let changed = with_reset(changed, is_required);
     put(&mut writes, identity, user, &changed);
     Ok(Outcome::written(writes, Reply::Done))
 }

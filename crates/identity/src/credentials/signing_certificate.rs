@@ -17,7 +17,7 @@ use crate::{
         certificate::Certificate,
         user_credential::{self, UserCredential, owner_name},
     },
-    merge::{fact::Fact, preconditions},
+    merge::fact::Fact,
     state::{Writes, entity::Entity, field::SIGNING_CERTIFICATE},
 };
 
@@ -100,8 +100,8 @@ fn is_taken(identity: &Identity, (owner, own): (Entity, &str), sha256: &[u8]) ->
 }
 
 /// Declares that the call claims or releases a certificate within the account.
-fn declare(identity: &Identity, writes: &mut Writes, owner: Entity, fact: Fact<'_>) {
-    preconditions::declare(identity, writes, UniqueId::root(owner.account), fact);
+fn declare(writes: &mut Writes, owner: Entity, fact: Fact<'_>) {
+    writes.declare(UniqueId::root(owner.account), fact);
 }
 
 /// Claims a doubted certificate that a resolution keeps, as its upload did.
@@ -114,7 +114,7 @@ pub(crate) fn claim(
     if is_taken(identity, own, sha256) {
         return Err(Error::Key(KeyRefusal::DuplicateCertificate));
     }
-    declare(identity, writes, owner, Fact::Claims(&STANDARD.encode(sha256)));
+    declare(writes, owner, Fact::Claims(&STANDARD.encode(sha256)));
     Ok(())
 }
 
@@ -140,7 +140,7 @@ pub(crate) fn upload(
     let record = v1::SigningCertificate { uploaded_ms: ctx.now.ms(), body, sha256 };
     let mut writes = Writes::new(owner.account);
     certificate(owner, &id).put(identity, &mut writes, &record);
-    declare(identity, &mut writes, owner, Fact::Claims(&STANDARD.encode(&record.sha256)));
+    declare(&mut writes, owner, Fact::Claims(&STANDARD.encode(&record.sha256)));
     let shown =
         SigningCertificate { status: Status::Active, ..show(identity, owner, &id, Some(&record)) };
     Ok(Outcome::written(writes, Reply::UploadSigningCertificate(shown)))
@@ -194,7 +194,7 @@ pub(crate) fn delete(
     let owner = user_credential::owner(identity, ctx, action, user.as_ref())?;
     let mut writes = certificate(owner, id).delete(identity)?;
     for record in identity.read_of(&SIGNING_CERTIFICATE, owner, id).may() {
-        declare(identity, &mut writes, owner, Fact::Releases(&STANDARD.encode(&record.sha256)));
+        declare(&mut writes, owner, Fact::Releases(&STANDARD.encode(&record.sha256)));
     }
     Ok(Outcome::written(writes, Reply::Done))
 }

@@ -17,7 +17,7 @@ use crate::{
         user_credential::{self, UserCredential},
     },
     iam::user,
-    merge::{fact::Fact, preconditions},
+    merge::fact::Fact,
     state::{Writes, entity::Entity, field::SSH_PUBLIC_KEY},
 };
 
@@ -157,7 +157,7 @@ pub(crate) fn upload(
     let record = v1::SshPublicKey { uploaded_ms, body, fingerprint };
     let mut writes = Writes::new(owner.account);
     key(owner, &id).put(identity, &mut writes, &record);
-    preconditions::declare(identity, &mut writes, owner.id, Fact::Claims(&record.fingerprint));
+    writes.declare(owner.id, Fact::Claims(&record.fingerprint));
     let metadata = SshPublicKeyMetadata {
         status: Status::Active,
         ..metadata(identity, owner, &id, uploaded_ms)
@@ -179,7 +179,7 @@ pub(crate) fn claim(
     if others.any(|other| other.fingerprint == *fingerprint) {
         return Err(Error::Key(KeyRefusal::DuplicateSshPublicKey));
     }
-    preconditions::declare(identity, writes, owner.id, Fact::Claims(fingerprint));
+    writes.declare(owner.id, Fact::Claims(fingerprint));
     Ok(())
 }
 
@@ -231,7 +231,7 @@ pub(crate) fn delete(
     let mut writes = key(owner, key_id).delete(identity)?;
     for record in identity.read_of(&SSH_PUBLIC_KEY, owner, key_id).may() {
         let released = Fact::Releases(&record.fingerprint);
-        preconditions::declare(identity, &mut writes, owner.id, released);
+        writes.declare(owner.id, released);
     }
     Ok(Outcome::written(writes, Reply::Done))
 }

@@ -1,7 +1,7 @@
 //! Reads the values that a directory keeps for a user or group.
 //!
-//! From feature level 4, the external id, the directory's name and each attribute have a slot of
-//! their own. Earlier levels hold them all in one slot, the *combined profile*.
+//! The external id, the directory's name and each attribute have a slot of their own. The data of
+//! earlier releases holds them all in one slot, the *combined profile*.
 //! `docs/design/upgrades.md` explains how the two forms merge.
 //!
 //! **Invariants.** A value without a slot of its own is that of the combined profile. An
@@ -27,9 +27,6 @@ use crate::{
         field::{DIRECTORY_ATTRIBUTE, DIRECTORY_NAME, DIRECTORY_PROFILE, EXTERNAL_ID, Field},
     },
 };
-
-/// The feature level from which each value has a slot of its own.
-pub(crate) const FEATURE_LEVEL: u32 = 4;
 
 /// A value by which a JWT or a proxy's header names a user.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -16,12 +16,7 @@ use crate::{
         user_status::{self, UserStatus},
     },
     merge::{
-        fact::Fact,
-        footprint::without_copying,
-        missed::returning,
-        preconditions::declare,
-        record,
-        revocations::{self, may_be_undone},
+        fact::Fact, footprint::without_copying, missed::returning, revocations::may_be_undone,
     },
     state::{entity::Entity, field::MEMBERSHIP, index::differ},
     undelete::former_members,
@@ -114,7 +109,7 @@ impl Batch<'_> {
             CreateUser { name: name.clone(), path: root_path(), boundary: None, tags: Vec::new() };
         let reply = self.add(user::create(self.identity, self.ctx, &create)?);
         if let Reply::CreateUser(user) = &reply {
-            self.set_profile(user.id, &whole(change.profile.as_ref()))?;
+            self.set_profile(user.id, &whole(change.profile.as_ref()));
             self.set_status(user.id, change.status.filter(|it| *it == UserStatus::Disabled));
         }
         Ok(reply)
@@ -128,7 +123,7 @@ impl Batch<'_> {
         profile: &ProfileChange,
     ) -> Result<Reply, Error> {
         self.update("iam:UpdateUser", Subject { kind: Kind::User, id }, name)?;
-        self.set_profile(id, profile)?;
+        self.set_profile(id, profile);
         self.set_status(id, status);
         if status == Some(UserStatus::Enabled) || profile.external_id.is_some() {
             self.rely_on_name(id, name);
@@ -140,7 +135,7 @@ impl Batch<'_> {
         let create = CreateGroup { name: name.clone(), path: root_path() };
         let reply = self.add(group::create(self.identity, self.ctx, &create)?);
         if let Reply::CreateGroup(group) = &reply {
-            self.set_profile(group.id, &whole(change.profile.as_ref()))?;
+            self.set_profile(group.id, &whole(change.profile.as_ref()));
             if !change.add.is_empty() {
                 demand(
                     self.identity,
@@ -165,7 +160,7 @@ impl Batch<'_> {
         let (identity, subject) = (self.identity, Subject { kind: Kind::Group, id });
         if name.is_some() || !profile.is_empty() {
             self.update("iam:UpdateGroup", subject, name)?;
-            self.set_profile(id, profile)?;
+            self.set_profile(id, profile);
         }
         let (mut add, mut remove) = (add.clone(), remove.clone());
         if let Some(members) = replace_with {
@@ -178,14 +173,14 @@ impl Batch<'_> {
             let group = self.demand("iam:AddUserToGroup", subject)?;
             identity.must_be_meant(group, EntityType::Group, &identity.face(group).name)?;
             self.add_members(id, &add)?;
-            group::mark_member_change(&mut self.writes, identity, id);
+            group::mark_member_change(&mut self.writes, id);
             self.writes.reassert_head(identity, id);
         }
         if !remove.is_empty() {
             self.demand("iam:RemoveUserFromGroup", subject)?;
             // A removal also counts against a user or membership that this node has not received.
             remove.iter().for_each(|user| self.writes.remove_of(&MEMBERSHIP, *user, id.as_str()));
-            group::mark_member_change(&mut self.writes, identity, id);
+            group::mark_member_change(&mut self.writes, id);
             self.writes.reassert_head(identity, id);
         }
         Ok(Reply::Done)
@@ -216,9 +211,8 @@ impl Batch<'_> {
                 return can_add();
             }
             let is_member = sides.iter().any(group::is_permanent);
-            let may_leave = is_member
-                && revocations::is_enabled(identity)
-                && sides.iter().all(|side| may_be_undone(identity, call, side));
+            let may_leave =
+                is_member && sides.iter().all(|side| may_be_undone(identity, call, side));
             repeated.extend((may_leave && can_add()).then_some(id));
             !is_member
         }));
@@ -227,7 +221,7 @@ impl Batch<'_> {
             add.extend(repeated.into_iter().take(returning::MEMBERS_MAX));
         }
         let may_remove = self.demand("iam:RemoveUserFromGroup", subject).is_ok();
-        if may_remove && identity.feature_level() >= record::FEATURE_LEVEL {
+        if may_remove {
             // Neither a rejection nor an undelete may bring an omitted member back.
             remove.extend(returning::members(identity, call, group.id, members));
             let deleted = former_members(identity, group, members).into_iter().flatten();
@@ -235,12 +229,12 @@ impl Batch<'_> {
         }
         // A caller that may change no member could not have undone a concurrent change either.
         if may_remove || self.demand("iam:AddUserToGroup", subject).is_ok() {
-            group::mark_replacement(&mut self.writes, identity, group.id);
+            group::mark_replacement(&mut self.writes, group.id);
             let is_exact = add.is_subset(members) && remove.is_disjoint(members);
-            if is_exact && identity.feature_level() >= record::FEATURE_LEVEL {
+            if is_exact {
                 let ids: String = members.iter().map(UniqueId::as_str).collect();
                 let list = format!("{:032x}", XxHash3_128::oneshot(ids.as_bytes()));
-                declare(identity, &mut self.writes, group.id, Fact::Lists(&list));
+                self.writes.declare(group.id, Fact::Lists(&list));
             }
         }
         Ok(())
@@ -271,7 +265,7 @@ impl Batch<'_> {
     /// Records that a taken name would have refused the call's other changes too.
     fn rely_on_name(&mut self, id: UniqueId, new_name: Option<&impl EntityName>) {
         if let Some(name) = new_name {
-            declare(self.identity, &mut self.writes, id, Fact::NameFree(&name.to_string()));
+            self.writes.declare(id, Fact::NameFree(&name.to_string()));
         }
     }
 

@@ -34,8 +34,7 @@ pub(crate) fn record(identity: &Identity, now: Timestamp, writes: &mut Vec<Write
             .then_some(user)
     };
     let users: BTreeSet<Entity> = writes.iter().filter_map(releases).collect();
-    let has_marks = identity.feature_level() >= pruned::FEATURE_LEVEL;
-    let Some(first) = users.first().filter(|_| has_marks) else { return };
+    let Some(first) = users.first() else { return };
     let mut marks = Writes::new(first.account);
     for user in users {
         let texts =

@@ -31,7 +31,6 @@ use crate::{
         fact::Fact,
         footprint::{depend_on, without_copying},
         missed::{follow_request, missed_grant},
-        preconditions::declare,
         reliance,
     },
     state::{Writes, entity::Entity, field::ACCESS_REQUEST},
@@ -152,7 +151,7 @@ pub(crate) fn create(
         is_own: true,
         ..Default::default()
     };
-    follow_request(identity, &mut writes, &shown.id, (user, group));
+    follow_request(&mut writes, &shown.id, (user, group));
     let authority = Authority::of_request(identity, ctx, REQUEST);
     save(
         identity,
@@ -209,13 +208,13 @@ pub(crate) fn approve(
     }
     // A concurrent approval may have come first, and then an earlier removal here ended its grant.
     let approval = format!("approval {}", request.shown.id);
-    declare(identity, &mut all, request.user.id, Fact::Overrules(&approval));
+    all.declare(request.user.id, Fact::Overrules(&approval));
     if !identity.slot(&group::link(request.user, request.group).key()).is_empty()
         || missed_grant(identity, request.group, request.user)
     {
-        declare(identity, &mut all, request.user.id, Fact::Follows(&approval));
+        all.declare(request.user.id, Fact::Follows(&approval));
     }
-    declare(identity, &mut all, request.user.id, Fact::PasswordOf(request.user.id));
+    all.declare(request.user.id, Fact::PasswordOf(request.user.id));
     depend_on(standing::of(request.user.id));
     save(identity, ctx, request, (|it| Fact::Follows(it), GRANT), all)
 }
@@ -351,7 +350,7 @@ fn save(
 ) -> Result<Outcome, Error> {
     let (root, id) = (UniqueId::root(ctx.caller.account), &request.shown.id);
     writes.put_of(&ACCESS_REQUEST, root, id, &request.to_stored());
-    declare(identity, &mut writes, root, relation(&format!("request {id}")));
+    writes.declare(root, relation(&format!("request {id}")));
     let mut writes = writes.finish();
     reliance::tell(identity, ctx, &[action], &mut writes)?;
     Ok(Outcome::Write { writes, reply: Reply::AccessRequest(Box::new(request.shown)) })

@@ -7,7 +7,7 @@
 
 use std::collections::BTreeSet;
 
-use model::{AccountId, Key, KeyRef, UniqueId};
+use model::{AccountId, UniqueId};
 use policy::ContextValue;
 use thiserror::Error as ThisError;
 use wire::{Message, v1};
@@ -26,8 +26,6 @@ const ROLE_MANAGER: &str = "RoleManager/Enabled";
 
 /// A line for the sign-in pages that names the people to ask. The value `-` removes it.
 const HELP: &str = "SignIn/Help";
-/// The level from which a node stores [`HELP`].
-pub(crate) const HELP_LEVEL: u32 = 5;
 
 /// AWS: `GetAccountProperties`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -107,11 +105,6 @@ pub(crate) fn get(
 pub fn help(identity: &Identity, account: AccountId) -> Option<String> {
     let root = Entity { account, id: UniqueId::root(account) };
     Some(identity.read_of(&ACCOUNT_PROPERTY, root, HELP).must()?.text.clone())
-}
-
-pub(crate) fn is_help_slot(key: &[u8]) -> bool {
-    Key::tag_of(key) == Some(ACCOUNT_PROPERTY.tag())
-        && KeyRef::from_bytes(key).is_ok_and(|key| key.qualifier == HELP)
 }
 
 pub(crate) fn put(

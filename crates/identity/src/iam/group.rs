@@ -27,12 +27,6 @@ use crate::{
     },
 };
 
-/// The feature level from which a replacement of all members doubts concurrent changes of them.
-pub(crate) const REPLACEMENT_LEVEL: u32 = 3;
-/// Below this level, a replacement may come from a node that writes nothing for a listed user with
-/// a grant. Only doubt then shows its race with a change of that grant.
-const SPARED_GRANTS_LEVEL: u32 = 4;
-
 /// A group as it is shown.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Group {
@@ -249,7 +243,7 @@ pub(crate) fn add_user(
     membership: &Membership,
 ) -> Result<Outcome, Error> {
     let (link, mut writes) = permit_addition(identity, ctx, membership, Extra::new())?;
-    mark_member_change(&mut writes, identity, link.target);
+    mark_member_change(&mut writes, link.target);
     link.put(&mut writes, &link.repeated(identity, ctx.now));
     Ok(Outcome::written(writes, Reply::Done))
 }
@@ -262,7 +256,7 @@ pub(crate) fn remove_user(
     membership: &Membership,
 ) -> Result<Outcome, Error> {
     let (link, mut writes) = permit_removal(identity, ctx, membership, Extra::new())?;
-    mark_member_change(&mut writes, identity, link.target);
+    mark_member_change(&mut writes, link.target);
     link.remove(&mut writes);
     Ok(Outcome::written(writes, Reply::Done))
 }
@@ -313,18 +307,16 @@ pub(crate) fn link(user: Entity, group: Entity) -> Link {
 }
 
 /// Records that a transaction adds or removes members of the group.
-pub(crate) fn mark_member_change(writes: &mut Writes, identity: &Identity, group: UniqueId) {
-    if identity.feature_level() >= REPLACEMENT_LEVEL {
-        writes.declare(group, Fact::MembersKept);
-    }
+pub(crate) fn mark_member_change(writes: &mut Writes, group: UniqueId) {
+    writes.declare(group, Fact::MembersKept);
 }
 
 /// Records a change of a grant, if a concurrent replacement could have refused it. A replacement
 /// that lists a permanent member writes nothing, and may not have seen that member's removal.
 fn mark_grant_change(writes: &mut Writes, identity: &Identity, Link { holder, target }: Link) {
     let key = MEMBERSHIP.key_of(holder.account, holder.id, target.as_str());
-    if identity.feature_level() < SPARED_GRANTS_LEVEL || identity.doubts().was_permanent(&key) {
-        mark_member_change(writes, identity, target);
+    if identity.doubts().was_permanent(&key) {
+        mark_member_change(writes, target);
     }
 }
 
@@ -335,8 +327,6 @@ pub(crate) fn is_permanent(side: &Sibling<Meta>) -> bool {
 
 /// Records that a transaction replaces all members. It cannot overwrite the memberships that its
 /// node has not received, so it casts doubt on the transactions that wrote them.
-pub(crate) fn mark_replacement(writes: &mut Writes, identity: &Identity, group: UniqueId) {
-    if identity.feature_level() >= REPLACEMENT_LEVEL {
-        writes.remove_of(&MEMBERS_REPLACED, group, "");
-    }
+pub(crate) fn mark_replacement(writes: &mut Writes, group: UniqueId) {
+    writes.remove_of(&MEMBERS_REPLACED, group, "");
 }

@@ -20,7 +20,7 @@ use crate::{
         service_linked_role::check_modifiable,
         tag::{self, Tag},
     },
-    merge::{fact::Fact, preconditions::declare},
+    merge::fact::Fact,
     state::{
         Writes,
         entity::{self, Entity, arn, page_key},
@@ -210,7 +210,7 @@ pub(crate) fn delete(
     }
     let mut writes = Writes::new(ctx.caller.account);
     writes.remove_entity(identity, profile.id);
-    declare(identity, &mut writes, profile.id, Fact::Cleared);
+    writes.declare(profile.id, Fact::Cleared);
     Ok(Outcome::written(writes, Reply::Done))
 }
 

@@ -24,7 +24,7 @@ use crate::{
         tag::{self, Tag},
         user,
     },
-    merge::{fact::Fact, revocations},
+    merge::{fact::Fact, footprint},
     reports::service_access::{self, LastUse},
     state::{
         Writes,
@@ -410,7 +410,7 @@ pub(crate) fn update_trust_policy(
     let role = identity.must_find(ctx.caller.account, name)?;
     check_modifiable(identity, role)?;
     // The resolution of a conflict saves a stored text again.
-    let stored = revocations::only_check(identity, || identity.document(&TRUST_POLICY, role, ""));
+    let stored = footprint::without_copying(|| identity.document(&TRUST_POLICY, role, ""));
     if !stored.iter().flatten().any(|side| side.document.text() == trust_policy) {
         check_tenant(trust_policy)?;
     }

@@ -26,7 +26,7 @@ use crate::{
         saml_metadata,
         tag::{self, Tag},
     },
-    merge::{fact::Fact, revocations},
+    merge::{fact::Fact, footprint},
     state::{
         Writes,
         entity::{self, Entity, arn},
@@ -374,7 +374,7 @@ pub(crate) fn update(
     let UpdateSamlProvider { arn, metadata, encryption, add_key, remove_key, context } = request;
     let found = arn.may_find(identity, ctx.caller.account);
     let read = || found.map(|provider| identity.read(&SAML_METADATA, provider));
-    let stored = match revocations::only_check(identity, read) {
+    let stored = match footprint::without_copying(read) {
         Ok(Read::Known(stored)) => ContextValue::Known(issuers(&stored.text)),
         Ok(Read::Contested(_)) => ContextValue::Unknown,
         Ok(Read::Absent) | Err(_) => ContextValue::Known(Vec::new()),

@@ -17,7 +17,7 @@ use crate::{
         effective::PolicyRef,
     },
     iam::policy::{PolicyArn, changeable, demand_policy},
-    merge::{footprint::without_copying, record},
+    merge::footprint::without_copying,
     state::{Writes, entity::Entity, field::TAG},
 };
 
@@ -107,11 +107,8 @@ pub(crate) fn add_writes(
         Quota::TagsPerEntity.allow(keys.len())?;
     }
     let mut writes = Writes::new(entity.account);
-    put(&mut writes, entity.id, tags);
     // No decision reads the tags of a deleted entity, so a tag need not undo a deletion.
-    if identity.feature_level() < record::FEATURE_LEVEL {
-        writes.reassert_head(identity, entity.id);
-    }
+    put(&mut writes, entity.id, tags);
     Ok(Outcome::written(writes, Reply::Done))
 }
 

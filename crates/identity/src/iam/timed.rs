@@ -32,8 +32,6 @@ pub(crate) use self::{
 };
 use super::{attachment::Edge, group::Membership};
 
-/// Nodes of a lower level would read a grant as permanent.
-pub(crate) const FEATURE_LEVEL: u32 = 3;
 /// The longest grant.
 pub const DURATION_SECS_MAX: u64 = 366 * 86_400;
 /// The longest reason.

@@ -5,14 +5,14 @@
 //! or as a session that the user started. Sessions from before the disabling stay ended afterwards.
 //! A directory has its own slot of the field, so it cannot undo an administrator's disable.
 
-use model::{Key, KeyRef, Timestamp, UniqueIdKind, UserName};
+use model::{Timestamp, UniqueIdKind, UserName};
 use wire::v1;
 
 use crate::{
     Caller, Ctx, Error, Identity, Outcome, Read, Reply,
     authority::revocation,
     iam::user::named_or_own,
-    merge::reliance,
+    merge::{earlier_levels, reliance},
     state::{
         Writes,
         entity::Entity,
@@ -22,8 +22,6 @@ use crate::{
 
 /// The qualifier of [`USER_DISABLED`] for a directory's deactivation.
 pub(crate) const BY_DIRECTORY: &str = "directory";
-/// The feature level that introduced that qualifier. Below it, a directory uses the empty one.
-pub(crate) const BY_DIRECTORY_LEVEL: u32 = 3;
 const ACTION: &str = "iam:UpdateUser";
 
 /// Whether a user's credentials work.
@@ -75,12 +73,6 @@ fn is_deletion_contested(identity: &Identity, user: Entity) -> bool {
     matches!(identity.read(&HEAD, user), Read::Contested(_))
 }
 
-/// Returns true if the key is the slot of a directory's deactivation.
-pub(crate) fn is_directory_slot(key: &[u8]) -> bool {
-    Key::tag_of(key) == Some(USER_DISABLED.tag())
-        && KeyRef::from_bytes(key).is_ok_and(|key| key.qualifier == BY_DIRECTORY)
-}
-
 pub(crate) fn disable(
     identity: &Identity,
     ctx: &Ctx<'_>,
@@ -123,7 +115,7 @@ pub(crate) fn write(
     match status {
         UserStatus::Enabled => {
             writes.remove_of(&USER_DISABLED, user.id, "");
-            writes.remove_of(&USER_DISABLED, user.id, directory_slot(identity, user));
+            writes.remove_of(&USER_DISABLED, user.id, BY_DIRECTORY);
         }
         UserStatus::Disabled => {
             writes.put(&USER_DISABLED, user.id, &v1::Edge {});
@@ -140,29 +132,14 @@ pub(crate) fn write_for_directory(
     status: UserStatus,
     now: Timestamp,
 ) {
-    let own = directory_slot(identity, user);
     if status == UserStatus::Disabled {
-        writes.put_of(&USER_DISABLED, user.id, own, &v1::Edge {});
+        writes.put_of(&USER_DISABLED, user.id, BY_DIRECTORY, &v1::Edge {});
         return end_sessions(writes, identity, user, now);
     }
-    // Below `BY_DIRECTORY_LEVEL` both wrote one slot. The transaction's action tells them apart.
-    let shared = identity.slot(&USER_DISABLED.key(user.account, user.id));
-    let mut disables = shared.iter().filter(|side| side.value.is_some()).peekable();
-    let is_used = disables.peek().is_some() || own.is_empty();
-    if is_used && disables.all(|side| &*side.meta.call.action == "Provision") {
+    if earlier_levels::is_deactivated_in_shared_slot(identity, user) {
         writes.remove_of(&USER_DISABLED, user.id, "");
     }
-    if !own.is_empty() {
-        writes.remove_of(&USER_DISABLED, user.id, own);
-    }
-}
-
-/// Returns the qualifier under which a directory deactivates the user. A node can receive a write
-/// to the newer slot before it learns the cluster's level, and must not overlook that write.
-fn directory_slot(identity: &Identity, user: Entity) -> &'static str {
-    let is_known = identity.feature_level() >= BY_DIRECTORY_LEVEL
-        || identity.read_of(&USER_DISABLED, user, BY_DIRECTORY).is_possible();
-    if is_known { BY_DIRECTORY } else { "" }
+    writes.remove_of(&USER_DISABLED, user.id, BY_DIRECTORY);
 }
 
 /// Re-asserts an uncontested disable, so that a concurrent enabling becomes a conflict. Returns

@@ -20,7 +20,7 @@ use crate::{
     EntityName, EntityType, Error, Quota, Read,
     authz::authorize::{Extra, demand, demand_entity, request_tags, tags_of_new},
     iam::tag::{self, Tag},
-    merge::{fact::Fact, preconditions::declare, reliance},
+    merge::{fact::Fact, reliance},
     state::{
         Writes,
         entity::{self, Entity, arn},
@@ -161,7 +161,7 @@ impl<'a> Edit<'a> {
     /// Re-asserts a group, policy or role whose deletion would fail the whole import.
     pub(super) fn require(&mut self, id: UniqueId) {
         self.writes.reassert_head(self.job.identity, id);
-        declare(self.job.identity, &mut self.writes, id, Fact::Exists);
+        self.writes.declare(id, Fact::Exists);
     }
 
     /// Handles a failed look-up of a dependency, which only a dry run can tolerate.
@@ -259,9 +259,9 @@ impl<'a> Edit<'a> {
             )));
         }
         if is_update {
-            declare(job.identity, &mut writes, entity.id, Fact::Replaces);
+            writes.declare(entity.id, Fact::Replaces);
             // The actions that the caller needed depend on the entity's stored parts.
-            declare(job.identity, &mut writes, entity.id, Fact::Whole);
+            writes.declare(entity.id, Fact::Whole);
         }
         let mut writes = writes.finish();
         let actions: Vec<&str> = actions.iter().map(String::as_str).collect();

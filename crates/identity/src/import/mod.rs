@@ -85,7 +85,7 @@ pub fn dry_run(
     let planned = &entity.planned;
     let job = Job { identity, ctx, wanted: entity, mode: *mode, planned, planned_count };
     let (writes, result) = run(job)?;
-    let levels = writes.iter().map(|write| Features::default().level_of_write(write));
+    let levels = writes.iter().map(|write| Features::default().level_of(&write.key));
     Ok((result, levels.max().unwrap_or(0)))
 }
 

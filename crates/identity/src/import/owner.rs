@@ -283,7 +283,7 @@ impl Edit<'_> {
                 Call::Remove => "iam:RemoveUserFromGroup",
             };
             self.demand_on(group, action, keys)?;
-            group::mark_member_change(&mut self.writes, identity, group.id);
+            group::mark_member_change(&mut self.writes, group.id);
         }
         Ok(())
     }

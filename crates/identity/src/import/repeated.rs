@@ -9,7 +9,7 @@ use policy::ContextValue;
 use super::Job;
 use crate::{
     authz::authorize::demand_entity,
-    merge::{conflict, footprint, revocations},
+    merge::{conflict, footprint},
     state::{
         Writes,
         entity::Entity,
@@ -50,14 +50,12 @@ pub(super) fn repeated(
         Some(Write { key, value })
     };
     let prefix = Key::entity_prefix(entity.account, entity.id);
-    let slots = identity.state().range(&prefix).filter(|_| revocations::is_enabled(identity));
-    slots.filter_map(|(key, _)| repeat(key)).collect()
+    identity.state().range(&prefix).filter_map(|(key, _)| repeat(key)).collect()
 }
 
 /// Returns the action with which the caller could take access from the entity. An update by such a
 /// caller races with concurrent changes, even if the entity matches. Any other caller only reads.
 pub(super) fn permitted_removal(job: Job<'_>, entity: Entity, word: &str) -> Option<String> {
-    revocations::is_enabled(job.identity).then_some(())?;
     let action = match entity.id.kind() {
         Some(UniqueIdKind::Policy) => "iam:SetDefaultPolicyVersion".to_owned(),
         Some(UniqueIdKind::InstanceProfile) => "iam:RemoveRoleFromInstanceProfile".to_owned(),

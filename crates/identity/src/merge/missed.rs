@@ -26,7 +26,7 @@ use self::{
     marker::{Address, Item},
     removal::{Owner, Part, Removal, Target},
 };
-use super::{fact::Fact, footprint, reliance, revocations};
+use super::{fact::Fact, footprint, reliance};
 use crate::{
     Command, Ctx, Error, Identity, OrganizationRefusal, Outcome, Principal, Reply,
     SelfServiceFault,
@@ -50,8 +50,6 @@ use crate::{
     sts::outbound_federation::OutboundRefusal,
 };
 
-/// Below this level no write follows a marker.
-const FEATURE_LEVEL: u32 = 4;
 /// Ends the action that a missed removal's transaction stores.
 pub(crate) const NOT_FOUND: &str = " (not found)";
 
@@ -106,21 +104,16 @@ pub fn missed_removal(
 ) -> Vec<Write> {
     // INVARIANT: a command that names the owner authorizes its caller before it reports an absence.
     let removal = error.is_not_found().then(|| command.removal()).flatten();
-    let is_enabled = revocations::is_enabled(identity);
-    let repeated = || removal::repeated(command).filter(|_| is_enabled && error.is_already_there());
+    let repeated = || removal::repeated(command).filter(|_| error.is_already_there());
     let Some(removal) = removal.or_else(repeated) else { return Vec::new() };
-    let Removal { owner, parts, offboards, .. } = &removal;
+    let Removal { owner, parts, .. } = &removal;
     let outcome = reliance::follow(identity, (ctx, command), || {
         // The refused run adds its decisions to the footprint.
         let _refused = crate::execute(identity, ctx, command);
         let mut missed = Missed::new(identity, ctx, command, &removal);
         let found = missed.find(owner).ok_or_else(|| error.clone())?;
         parts.iter().for_each(|part| missed.remove(&found, part));
-        if is_enabled {
-            missed.remove_returning(&removal, found.entity);
-        } else if offboards.is_some() {
-            missed.disable_deleted_user(owner);
-        }
+        missed.remove_returning(&removal, found.entity);
         let mut writes = missed.writes.finish();
         footprint::note(|footprint| footprint.sent.extend(writes.iter().map(|it| it.key.clone())));
         reliance::tell(identity, ctx, &[&missed.action], &mut writes)?;
@@ -202,7 +195,6 @@ impl<'a> Missed<'a> {
             // The command has authorized its caller on an entity that exists.
             Owner::Id(id) => (!identity.may_exist(Entity { account, id: *id }))
                 .then(|| Found { entity: None, ..known(*id) }),
-            Owner::Unnamed(_) | Owner::Requester if !revocations::is_enabled(identity) => None,
             Owner::Unnamed(keys) => {
                 demand_on_any(identity, ctx, &self.action, keys).ok()?;
                 Some(Found { entity: None, ..known(UniqueId::root(account)) })
@@ -275,12 +267,7 @@ impl<'a> Missed<'a> {
         let (identity, account) = (self.identity, self.ctx.caller.account);
         let own = entity.map(|entity| entity.id);
         match part {
-            Part::Marked(item) => {
-                self.claim(addresses, item);
-                if let Some(id) = own.filter(|_| !revocations::is_enabled(identity)) {
-                    self.bury_deleted_credential(id, item);
-                }
-            }
+            Part::Marked(item) => self.claim(addresses, item),
             Part::Grant(target) => {
                 self.claim(addresses, &target.item().grant());
                 if let (Target::Member(_), Some(user)) = (target, self.live(target)) {
@@ -307,7 +294,6 @@ impl<'a> Missed<'a> {
                 self.claim(addresses, &Item::new(&MEMBERSHIP, user));
                 self.claim(addresses, &Item::many_members());
             }
-            Part::MembersBut(_) if identity.feature_level() < FEATURE_LEVEL => {}
             Part::MembersBut(listed) => {
                 self.claim(addresses, &Item::any_member());
                 self.claim(addresses, &Item::many_members());
@@ -336,7 +322,7 @@ impl<'a> Missed<'a> {
     /// A mark by name reaches every role. A more limited caller doubts the role's creation.
     fn end_sessions(&mut self, addresses: &[Address], role: &str, subject: Option<&str>) {
         let roles = Arn::iam(self.ctx.caller.account, "role/");
-        if revocations::is_enabled(self.identity) && !self.reads_resource(Some(roles.as_str())) {
+        if !self.reads_resource(Some(roles.as_str())) {
             role_names::revoke(&mut self.writes, self.identity, (role, subject), self.ctx.now);
         } else {
             [Item::entity(), Item::linked_role()].iter().for_each(|it| self.claim(addresses, it));
@@ -367,13 +353,11 @@ impl<'a> Missed<'a> {
     }
 
     fn claim(&mut self, addresses: &[Address], item: &Item) {
-        for address in addresses.iter().filter(|_| self.identity.feature_level() >= FEATURE_LEVEL) {
+        for address in addresses {
             let account = self.ctx.caller.account;
             let hash = marker::hash(account, address, item);
             self.writes.declare(UniqueId::root(account), Fact::Misses(&hash));
-            if revocations::is_enabled(self.identity) {
-                self.writes.declare(UniqueId::root(account), Fact::WhileValid);
-            }
+            self.writes.declare(UniqueId::root(account), Fact::WhileValid);
         }
     }
 }

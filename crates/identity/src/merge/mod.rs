@@ -8,6 +8,7 @@ pub mod conflict;
 mod copies;
 pub(crate) mod creation;
 pub(crate) mod doubt;
+pub(crate) mod earlier_levels;
 pub(crate) mod fact;
 pub(crate) mod footprint;
 pub(crate) mod level4;

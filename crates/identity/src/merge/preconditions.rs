@@ -1,7 +1,7 @@
 //! Records the earlier calls that made a call possible, where the writes alone do not show them.
 //!
-//! **Invariants.** These facts need feature level 3. Below it, a call declares none of them. They
-//! use only markers that every level derives, or that another fact changes.
+//! **Invariants.** These facts use only markers that every feature level derives, or that another
+//! fact changes.
 
 use crdt::Write;
 use model::{KeyRef, UniqueId, UniqueIdKind};
@@ -10,33 +10,19 @@ use wire::{Message as _, v1};
 use super::{fact::Fact, reliance::fact_key};
 use crate::{
     Identity,
-    console::SELF_SERVICE_LEVEL,
     iam::timed::is_grant,
     state::{
-        Writes,
         entity::Entity,
         field::{self, BOUNDARY, INSTANCE_PROFILE_ROLE, MFA_OWNER, NAME},
         read::read,
     },
 };
 
-const FEATURE_LEVEL: u32 = 3;
-
 /// The value that a reset of all of a user's MFA devices overrules.
 pub(crate) const NEW_DEVICES: &str = "new devices";
 
-/// Declares a fact, unless the cluster has nodes of an earlier level.
-pub(crate) fn declare(identity: &Identity, writes: &mut Writes, id: UniqueId, fact: Fact<'_>) {
-    if identity.feature_level() >= FEATURE_LEVEL {
-        writes.declare(id, fact);
-    }
-}
-
 /// Adds the facts that follow from a call's sorted writes.
 pub(super) fn add(identity: &Identity, writes: &mut Vec<Write>) {
-    if identity.feature_level() < FEATURE_LEVEL {
-        return;
-    }
     let keys: Vec<_> = writes.iter().flat_map(|write| implied_by(identity, write)).collect();
     for key in keys {
         if let Err(at) = writes.binary_search_by(|write| write.key.cmp(&key)) {
@@ -65,9 +51,7 @@ fn implied_by(identity: &Identity, Write { key, value }: &Write) -> Vec<Box<[u8]
         replaced.filter_map(|policy| clears(&policy.text)).collect()
     } else if tag == MFA_OWNER.tag() {
         let owner = text().and_then(|id| id.parse().ok());
-        let has_resets = identity.feature_level() >= SELF_SERVICE_LEVEL;
-        let facts =
-            has_resets.then_some(Fact::Follows(NEW_DEVICES)).into_iter().chain([Fact::AddsMfa]);
+        let facts = [Fact::Follows(NEW_DEVICES), Fact::AddsMfa].into_iter();
         facts.filter_map(|it| Some(fact_key(account, owner?, it))).collect()
     } else if tag == INSTANCE_PROFILE_ROLE.tag() && value.is_none() {
         [id.as_str(), qualifier].into_iter().filter_map(clears).collect()

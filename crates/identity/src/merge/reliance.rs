@@ -15,7 +15,7 @@ use crdt::Write;
 use model::{AccountId, Arn, Credential, Key, KeyRef, UniqueId, UniqueIdKind};
 use policy::{Layers, rests_on_resource};
 
-use super::{copies, doubt::is_brief_issue, fact::Fact, footprint, level4, record, revocations};
+use super::{copies, doubt::is_brief_issue, fact::Fact, footprint, record, revocations};
 use crate::{
     Command, Ctx, Error, Identity, Outcome,
     authority::{revocation::subject_of, role_names},
@@ -50,11 +50,6 @@ pub(super) fn is_renamable(id: UniqueId) -> bool {
     id.kind().is_some_and(|kind| RENAMED.contains(&kind))
 }
 
-/// Returns true from feature level 4, unless another command is running.
-pub(crate) fn begins_footprint(identity: &Identity) -> bool {
-    identity.feature_level() >= record::FEATURE_LEVEL && !footprint::is_collecting()
-}
-
 /// Runs a command, and adds the dependencies in its footprint to its writes. A command that another
 /// one runs shares that one's footprint.
 pub(crate) fn follow(
@@ -62,7 +57,7 @@ pub(crate) fn follow(
     (ctx, command): (&Ctx<'_>, &Command),
     run: impl FnOnce() -> Result<Outcome, Error>,
 ) -> Result<Outcome, Error> {
-    if !begins_footprint(identity) {
+    if footprint::is_collecting() {
         return run();
     }
     let (outcome, mut footprint) = footprint::collect(run);
@@ -72,11 +67,7 @@ pub(crate) fn follow(
             writes.retain(is_brief_issue);
             return Ok(outcome);
         }
-        if revocations::is_enabled(identity) {
-            revocations::sent::declare(identity, (ctx.caller, command), &footprint, writes);
-        } else {
-            level4::restated::declare(identity, ctx.caller, command, writes);
-        }
+        revocations::sent::declare(identity, (ctx.caller, command), &footprint, writes);
         if footprint.needs_no_change && !writes.is_empty() {
             let author = Entity { account: ctx.caller.account, id: ctx.caller.unique_id() };
             add(writes, vec![said(author, Fact::NoChange)]);

@@ -1,8 +1,8 @@
 //! The third promise: an authorized revocation stays in force until a caller that has seen it
 //! grants the access again. `docs/design/revocations.md` explains the rules, and names their files.
 //!
-//! **Invariants.** Below feature level 5 a node follows [`super::level4`]. A transaction's own
-//! facts select its merge rules, so nodes agree while the level rises.
+//! **Invariants.** A transaction's own facts select its merge rules, so one of an earlier release
+//! merges by [`super::earlier_levels`].
 
 pub(crate) mod access;
 pub(super) mod sent;
@@ -12,13 +12,6 @@ use model::Author;
 use wire::transaction::Meta;
 
 use crate::{Caller, Identity};
-
-const FEATURE_LEVEL: u32 = 5;
-
-/// Returns true if every node knows the facts and the values of these rules.
-pub(crate) fn is_enabled(identity: &Identity) -> bool {
-    identity.feature_level() >= FEATURE_LEVEL
-}
 
 /// Returns true if a write may yet be doubted although a new call with this action is not.
 pub(crate) fn may_be_undone(
@@ -42,9 +35,4 @@ impl CallKind {
         let call = &write.meta.call;
         Self(call.author.clone(), call.action.trim_end_matches(super::missed::NOT_FOUND).into())
     }
-}
-
-/// Runs reads that check a call. A later write to their slots holds the caller's own value.
-pub(crate) fn only_check<T>(identity: &Identity, reads: impl FnOnce() -> T) -> T {
-    if is_enabled(identity) { super::footprint::without_copying(reads) } else { reads() }
 }

@@ -1,9 +1,8 @@
 //! The last use of each API key. It is stored with the key's user.
 //!
-//! **Invariants.** The rules of [`super::key_use`] apply. Below feature level 3 a node records
-//! no use.
+//! **Invariants.** The rules of [`super::key_use`] apply.
 
-use model::{Key, KeyRef, Timestamp, UniqueId, UserName};
+use model::{Timestamp, UniqueId, UserName};
 use wire::v1;
 
 use super::key_use::{self, NOTED_EVERY_MS};
@@ -16,14 +15,6 @@ use crate::{
         field::{KEY_USE, SERVICE_CREDENTIAL},
     },
 };
-
-pub(crate) const FEATURE_LEVEL: u32 = 3;
-
-/// Returns true if the key is the slot of an API key's last use.
-pub(crate) fn is_slot(key: &[u8]) -> bool {
-    Key::tag_of(key) == Some(KEY_USE.tag())
-        && KeyRef::from_bytes(key).is_ok_and(|key| !key.qualifier.is_empty())
-}
 
 /// Returns the last use of each API key of a user that has one. `None` names the caller.
 ///
@@ -49,8 +40,7 @@ pub(crate) fn all(
 pub(super) fn is_due(identity: &Identity, user: Entity, key: UniqueId, now: Timestamp) -> bool {
     let uses = identity.read_of(&KEY_USE, user, key.as_str());
     let last = uses.may().map(|used| used.used_ms).max();
-    identity.feature_level() >= FEATURE_LEVEL
-        && last.is_none_or(|last| last.abs_diff(now.ms()) >= NOTED_EVERY_MS)
+    last.is_none_or(|last| last.abs_diff(now.ms()) >= NOTED_EVERY_MS)
 }
 
 pub(super) fn note(identity: &Identity, ctx: &Ctx<'_>, user: Entity, key: UniqueId) -> Outcome {

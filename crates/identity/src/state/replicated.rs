@@ -29,7 +29,6 @@ use crate::{
         doubt::{Doubts, UnstableSnapshot, UnstableSnapshotError},
         name_claims::{Claims, Renamed, Undecided},
         record::Record,
-        revocations,
     },
     quotas::Quotas,
     state::{
@@ -247,9 +246,7 @@ impl Identity {
         }
         let (mut renamed, doubted) = (Renamed::default(), DoubtedParts::of(self));
         let stable = &self.doubts.hold_back(&barrier.stable);
-        if revocations::is_enabled(self) {
-            self.doubts.save_authorized(&self.state, &self.index, stable);
-        }
+        self.doubts.save_authorized(&self.state, &self.index, stable);
         let barrier = &Barrier { stable: self.doubts.stabilize(stable), ..barrier.clone() };
         let stale = self.doubts.settle(&self.state, &barrier.stable);
         self.leave_out(&stale, &mut renamed);

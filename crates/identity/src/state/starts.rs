@@ -12,8 +12,6 @@ use super::{Identity, Writes, field::WRITER_START};
 
 /// The action of a transaction that records a start.
 pub const ACTION: &str = "RecordStart";
-/// The feature level that introduced the records.
-pub const FEATURE_LEVEL: u32 = 4;
 
 /// Every key needs an account. This one need not exist.
 const ACCOUNT: AccountId = AccountId::LEAST;

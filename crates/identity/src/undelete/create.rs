@@ -18,7 +18,7 @@ use crate::{
     directory::{UserKey, may_name_user},
     iam::role::put_trust,
     import::{self, ImportEntity},
-    merge::{fact::Fact, preconditions::declare},
+    merge::fact::Fact,
     state::{entity::Entity, field},
 };
 
@@ -185,7 +185,7 @@ impl Step<'_> {
             revocation::mark(&mut self.writes, identity, mark, self.ctx.now);
         }
         // A node that lacks the deletion can still restrict the old entity.
-        declare(identity, &mut self.writes, old, Fact::Whole);
+        self.writes.declare(old, Fact::Whole);
         (self.entry.entity, self.entry.successor) = (old.to_string(), new.id.to_string());
     }
 }

@@ -9,7 +9,6 @@ use policy::Effect;
 use super::bin::{Bin, Topic, by_name};
 use crate::{
     Identity,
-    merge::revocations,
     state::{
         entity::Entity,
         field::{MEMBERSHIP, NAME},
@@ -28,11 +27,7 @@ pub(crate) fn may_have(
 /// Returns an entity's ids before and after each undelete, newest first.
 pub(crate) fn all_ids(identity: &Identity, Entity { account, id }: Entity) -> Vec<UniqueId> {
     let bin = Bin::new(identity, account);
-    if revocations::is_enabled(identity) {
-        bin.ancestry(bin.latest(id)).collect()
-    } else {
-        vec![id]
-    }
+    bin.ancestry(bin.latest(id)).collect()
 }
 
 /// Returns the bin's entries that delete an entity with this one's name.
@@ -59,7 +54,7 @@ pub(crate) fn names_entity(
 }
 
 /// Returns the unlisted users that an undelete could make permanent members of a group again.
-/// Returns `None` for a group that the node has never had, and below feature level 5.
+/// Returns `None` for a group that the node has never had.
 pub(crate) fn former_members(
     identity: &Identity,
     group: Entity,
@@ -67,7 +62,7 @@ pub(crate) fn former_members(
 ) -> Option<Vec<UniqueId>> {
     let bin = Bin::new(identity, group.account);
     let is_known = identity.may_exist(group) || bin.deletion(group.id).is_some();
-    (is_known && revocations::is_enabled(identity)).then_some(())?;
+    is_known.then_some(())?;
     let mut entries = Vec::from_iter(bin.ancestry(group.id).flat_map(|id| {
         bin.entries(Topic::Target, id.as_str()).into_iter().map(move |entry| (id, entry))
     }));

@@ -36,9 +36,6 @@ pub use self::{
 };
 use crate::{Ctx, Error, Identity, authz::authorize::demand};
 
-/// Below this level, a deletion leaves nothing in the bin.
-pub const FEATURE_LEVEL: u32 = 4;
-
 /// Returns the id under which a deleted entity last came back, or else the given id.
 pub fn current_id(identity: &Identity, account: AccountId, id: UniqueId) -> UniqueId {
     bin::Bin::new(identity, account).latest(id)

@@ -12,7 +12,7 @@ use super::{
     step::Step,
 };
 use crate::{
-    merge::{fact::Fact, revocations},
+    merge::fact::Fact,
     state::{entity::Entity, field},
 };
 
@@ -67,9 +67,6 @@ impl Step<'_> {
     /// entity, the returning links count too.
     pub(super) fn depend_on_restrictions(&mut self, id: UniqueId) {
         let bin = self.bin;
-        if !revocations::is_enabled(bin.identity) {
-            return self.depend_on(bin.addresses(id));
-        }
         let links =
             field::tenures().flat_map(|it| bin.identity.read_all(it, bin.entity(bin.latest(id))));
         let targets = links.filter_map(|(target, _)| target.parse().ok());

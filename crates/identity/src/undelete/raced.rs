@@ -19,10 +19,7 @@ use super::{
 use crate::{
     Identity,
     iam::user_status::BY_DIRECTORY,
-    merge::{
-        doubt::SlotWrite,
-        revocations::{self, access},
-    },
+    merge::{doubt::SlotWrite, revocations::access},
     state::field::{self, Access, NAME, USER_DISABLED},
 };
 
@@ -45,7 +42,7 @@ impl<'a> DoubtedStep<'a> {
         let step = identity.slot(&bytes).iter().find(|side| {
             &*side.meta.call.action == "Undelete" && identity.doubter(&bytes, &side.dot).is_some()
         });
-        let dot = step.filter(|_| revocations::is_enabled(identity))?.dot;
+        let dot = step?.dot;
         let links = bin.ancestry(key.id).flat_map(|id| bin.entries(Topic::Holder, id.as_str()));
         let mut entries = bin.entries(Topic::Successor, key.id.as_str()).into_iter().chain(links);
         Some(Self { bin, entry: entries.find(|it| it.dot == dot)?, holder: key.id })
@@ -143,8 +140,7 @@ impl Bin<'_> {
     /// opens no conflict with a deletion.
     pub(super) fn raced(self, id: UniqueId) -> Vec<(Key, Dot)> {
         let identity = self.identity;
-        let deletion = self.deletion(id).filter(|_| revocations::is_enabled(identity));
-        let Some(deletion) = deletion else { return Vec::new() };
+        let Some(deletion) = self.deletion(id) else { return Vec::new() };
         let (prefix, mut found) = (Key::entity_prefix(self.account, id), Vec::new());
         for (key, sides) in identity.state().range(&prefix) {
             let Some(key) = Key::from_bytes(&key).ok().filter(bears_on_access) else { continue };

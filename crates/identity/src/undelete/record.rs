@@ -14,14 +14,11 @@ use wire::{
     v1,
 };
 
-use super::{
-    FEATURE_LEVEL,
-    bin::{self, Bin, Presence},
-};
+use super::bin::{self, Bin, Presence};
 use crate::{
     Command, Ctx, Identity,
     command::rules::Values,
-    merge::revocations::{self, access::has},
+    merge::revocations::access::has,
     state::{entity::Entity, field, index::differ},
 };
 
@@ -41,14 +38,10 @@ pub(crate) fn add(
     missed: Vec<v1::BinPart>,
     writes: &mut Vec<Write>,
 ) {
-    if identity.feature_level() < FEATURE_LEVEL {
-        return;
-    }
     let (cause, account) = (command.rules().bin, ctx.caller.account);
     let mut entry = v1::BinEntry { cause: cause.into(), parts: missed, ..Default::default() };
     let mut slots = BTreeSet::new();
-    let is_decision =
-        command.rules().values == Values::Resolves && revocations::is_enabled(identity);
+    let is_decision = command.rules().values == Values::Resolves;
     for Write { key, .. } in writes.iter().filter(|write| write.value.is_none()) {
         let Ok(KeyRef { account: own, id, tag, .. }) = KeyRef::from_bytes(key) else { continue };
         if own != account || !id.kind().is_some_and(|kind| KINDS.contains(&kind)) {
@@ -70,8 +63,7 @@ pub(crate) fn add(
         }
     }
     let found = Vec::from_iter(slots.iter().filter_map(|key| part(identity, key)));
-    let is_harmless = revocations::is_enabled(identity)
-        && !found.is_empty()
+    let is_harmless = !found.is_empty()
         && entry.parts.iter().all(|missed| {
             found.iter().any(|it| it.tag == missed.tag) && !missed.holder.starts_with('*')
         })

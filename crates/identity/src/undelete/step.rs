@@ -20,7 +20,7 @@ use super::{
 use crate::{
     Ctx, Error, Identity, Outcome, Reply,
     iam::timed::Link,
-    merge::{fact::Fact, footprint, preconditions::declare},
+    merge::{fact::Fact, footprint},
     state::{Writes, entity::Entity, field},
 };
 
@@ -226,7 +226,7 @@ impl<'a> Step<'a> {
     pub(super) fn depend_on(&mut self, holders: impl IntoIterator<Item = String>) {
         for holder in holders {
             let marker = Topic::Holder.marker(self.bin.account, &holder);
-            declare(self.bin.identity, &mut self.writes, marker, Fact::Whole);
+            self.writes.declare(marker, Fact::Whole);
         }
     }
 

@@ -13,17 +13,14 @@ use super::bin::{Bin, Topic};
 use crate::{
     Identity,
     iam::policy::aws::AwsPolicy,
-    merge::revocations::{self, access},
+    merge::revocations::access,
     state::{entity::Entity, field},
 };
 
 /// Returns the twins of an entity. One that is in no conflict has none.
 pub(crate) fn of(identity: &Identity, entity: Entity) -> Vec<Entity> {
     let bin = Bin::new(identity, entity.account);
-    if !revocations::is_enabled(identity)
-        || !identity.index().has_conflicts()
-        || identity.can_act(entity)
-    {
+    if !identity.index().has_conflicts() || identity.can_act(entity) {
         return Vec::new();
     }
     let all = bin.ancestry(entity.id).chain(bin.lineage(entity.id)).map(|id| bin.entity(id));
@@ -32,7 +29,7 @@ pub(crate) fn of(identity: &Identity, entity: Entity) -> Vec<Entity> {
 
 /// Maps the slot for the existence of an old twin to that of the new one.
 pub(crate) fn newer_head(identity: &Identity, key: &Key) -> Option<Key> {
-    (key.field.tag == field::HEAD.tag() && revocations::is_enabled(identity)).then_some(())?;
+    (key.field.tag == field::HEAD.tag()).then_some(())?;
     identity.state().get(&key.to_bytes()).iter().find(|side| side.value.is_none())?;
     let bin = Bin::new(identity, key.account);
     let id = bin.latest(key.id);

@@ -3,7 +3,7 @@
 //! A history's clock advances one second with each step.
 
 use identity::{
-    Command, Features,
+    Command,
     iam::timed::GrantDuration,
     reports::accepted::{self, AcceptFinding, FindingId},
 };
@@ -95,15 +95,6 @@ fn both_calls_need_the_permission() {
     for call in ["ann AcceptFinding 1 600 mine", "ann ReopenFinding 1"] {
         let said = history.run(call);
         assert!(said.contains("not authorized to perform: writ:AcceptAccessFinding"), "{said}");
-    }
-}
-
-#[test]
-fn both_calls_need_feature_level_4() {
-    for call in ["root AcceptFinding 1 600 known", "root ReopenFinding 1"] {
-        let history = after(&format!("quiet level 3\n{call}"));
-        let writes = history.replicas[0].log.last().unwrap().writes.iter();
-        assert_eq!(writes.map(|it| Features::default().level_of_write(it)).max(), Some(4));
     }
 }
 

@@ -1,7 +1,7 @@
 //! API keys, the revalidation of callers, and the feed of access keys.
 
 use identity::{
-    Caller, Command, Features, Reply, ValidCaller,
+    Caller, Command, Reply, ValidCaller,
     credentials::{
         api_key::{self, PresentedKey},
         key_feed,
@@ -34,13 +34,12 @@ fn only_the_exact_key_authenticates() {
 }
 
 #[test]
-fn a_key_is_stored_as_a_hash_and_needs_level_two() {
+fn a_key_is_stored_as_a_hash() {
     let (history, key) = with_key();
     let writes = &history.replicas[0].log.last().unwrap().writes;
     let secret = key.rsplit('_').next().unwrap();
     let mut values = writes.iter().filter_map(|write| write.value.as_deref());
     assert!(!values.any(|value| String::from_utf8_lossy(value).contains(secret)));
-    assert_eq!(writes.iter().map(|write| Features::default().level_of(&write.key)).max(), Some(2));
 }
 
 #[test]
@@ -97,7 +96,7 @@ fn a_write_that_races_with_the_revocation_of_its_key_is_doubted() {
 }
 
 #[test]
-fn a_recorded_use_needs_level_three_and_does_not_undo_a_revocation() {
+fn a_recorded_use_does_not_undo_a_revocation() {
     let (mut history, key) = with_key();
     let (user, id) = (history.ids_of_users(0)[0], PresentedKey::parse(&key).unwrap().id());
     let (service, region) = ("writ".to_owned(), String::new());
@@ -105,16 +104,12 @@ fn a_recorded_use_needs_level_three_and_does_not_undo_a_revocation() {
     let account = ACCOUNT.parse().unwrap();
     let is_due =
         |history: &History| used.is_due(&history.replicas[0].identity, account, history.now());
-    let mut old = history.replicas[0].identity.clone();
-    old.set_feature_level(2);
-    assert!(is_due(&history) && !used.is_due(&old, account, history.now()));
+    assert!(is_due(&history));
 
     history.run("sync");
     let (valid, node) = (verify(&history, &key).unwrap(), history.caller(0, "root"));
     let node = Caller { credential: Credential::Node(1), ..node };
     history.execute(0, &node, &Command::NoteKeyUse(used.clone())).unwrap();
-    let writes = &history.replicas[0].log.last().unwrap().writes;
-    assert_eq!(writes.iter().map(|write| Features::default().level_of(&write.key)).max(), Some(3));
     assert!(!is_due(&history) && verify(&history, &key).is_some());
     history.run(&format!("b: {}\nsync", REVOCATIONS[0]));
     assert_invalid(&history, &key, &valid);
@@ -122,15 +117,9 @@ fn a_recorded_use_needs_level_three_and_does_not_undo_a_revocation() {
 }
 
 #[test]
-fn only_a_key_that_was_created_for_operations_is_one_and_it_needs_level_four() {
+fn only_a_key_that_was_created_for_operations_is_one() {
     let (mut history, key) = with_key();
-    let level = |history: &History| {
-        let writes = history.replicas[0].log.last().unwrap().writes.iter();
-        writes.map(|write| Features::default().level_of_write(write)).max()
-    };
-    assert!(level(&history) < Some(4));
     let other = create(&mut history, "root", "writ-operations").unwrap();
-    assert_eq!(level(&history), Some(4));
     let is_for_operations = |key: &String| {
         let valid = verify(&history, key).unwrap();
         api_key::is_for_operations(&history.replicas[0].identity, valid.caller())

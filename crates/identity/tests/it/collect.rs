@@ -181,13 +181,7 @@ fn when_a_removal_is_forgotten_makes_no_difference_to_who_is_doubted() {
 /// Somebody may come who relied on the one and has not heard of the other.
 #[test]
 fn who_wrote_one_thing_at_once_are_remembered_until_both_are_stable() {
-    // At level 4 a recheck finds the race too, so only level 3 depends on the rival alone.
-    [3, 4].into_iter().for_each(collect_one_rival);
-}
-
-fn collect_one_rival(level: u32) {
     let mut history = History::new();
-    history.run(&format!("level {level}"));
     history.run(
         "quiet root CreateUser ann
         quiet root CreateUser bob

@@ -371,24 +371,6 @@ fn a_saml_session_that_raced_new_metadata_is_refused() {
     }
 }
 
-#[test]
-fn below_feature_level_3_an_issue_writes_nothing() {
-    let mut history = with_eve();
-    history.replicas[0].identity.set_feature_level(2);
-    let crate::parse::Call::Query(query) = crate::parse::parse("AssumeRole", &["ops"], &[]) else {
-        panic!("a query")
-    };
-    let command = Command::Issue(Box::new(Issue::Signed(Box::new(query))));
-    let eve = history.caller(0, "eve");
-    let outcome = history
-        .with_ctx(&eve, |ctx| identity::execute(&history.replicas[0].identity, ctx, &command));
-    let Ok(identity::Outcome::Write { writes, reply: Reply::AssumeRole(role) }) = outcome else {
-        panic!("{outcome:?}")
-    };
-    assert_eq!(writes, []);
-    assert!(history.who(1, &role.credentials).is_ok());
-}
-
 pub(crate) fn command(action: &str, arguments: &[&str]) -> Option<Command> {
     (action == "RevokeRoleSessions").then(|| {
         let subject = arguments.get(1).map(|text| (*text).to_owned());

@@ -3,7 +3,7 @@
 mod profile;
 
 use identity::{
-    Command, Ctx, Features, Reply, ValidCaller,
+    Command, Ctx, Reply, ValidCaller,
     directory::{self, GroupChange, Kind, Lookup, Provision, Subject, UserChange, group_name},
     iam::user_status::UserStatus::{self, Disabled, Enabled},
 };
@@ -11,7 +11,7 @@ use model::{Entropy, UniqueId, UniqueIdKind};
 use wire::v1;
 
 use crate::{
-    history::{ACCOUNT, History},
+    history::{ACCOUNT, History, Rewrite},
     parse::parse,
 };
 
@@ -106,26 +106,20 @@ fn a_session_ends_if_any_side_deletes_its_user() {
 
 #[test]
 fn a_directory_cannot_undo_an_administrators_disable() {
-    for (level_before, level_after) in [(2, 2), (2, 3), (3, 3)] {
-        for node in [0, 1] {
-            let mut history = with_ann();
-            set_level(&mut history, level_before);
-            history.run("root DisableUser ann");
-            set_level(&mut history, level_after);
-            // The directory races the administrator at node 1, and follows it at node 0.
-            set_active(&mut history, node, Enabled);
-            assert!(!authenticates(&mut history));
-            set_active(&mut history, node, Enabled);
-            assert!(!authenticates(&mut history));
-            if level_after == 3 {
-                set_active(&mut history, node, Disabled);
-                set_active(&mut history, node, Enabled);
-                assert!(!authenticates(&mut history));
-                assert!(history.run("conflicts").ends_with("none\n"));
-            }
-            history.run("root EnableUser ann");
-            assert!(authenticates(&mut history));
-        }
+    for node in [0, 1] {
+        let mut history = with_ann();
+        history.run("root DisableUser ann");
+        // The directory races the administrator at node 1, and follows it at node 0.
+        set_active(&mut history, node, Enabled);
+        assert!(!authenticates(&mut history));
+        set_active(&mut history, node, Enabled);
+        assert!(!authenticates(&mut history));
+        set_active(&mut history, node, Disabled);
+        set_active(&mut history, node, Enabled);
+        assert!(!authenticates(&mut history));
+        assert!(history.run("conflicts").ends_with("none\n"));
+        history.run("root EnableUser ann");
+        assert!(authenticates(&mut history));
     }
 }
 
@@ -135,12 +129,12 @@ fn a_directory_or_an_administrator_lifts_a_deactivation_unless_it_is_concurrent(
         |history| set_active(history, 1, Enabled),
         |history| _ = history.run("b: root EnableUser ann"),
     ];
-    for (level_before, level_after) in [(2, 2), (2, 3), (3, 3)] {
+    for as_earlier in [None, Some(share_the_slot as Rewrite)] {
         for lift in lifts {
             let mut history = with_ann();
-            set_level(&mut history, level_before);
+            history.as_earlier = as_earlier;
             set_active(&mut history, 0, Disabled);
-            set_level(&mut history, level_after);
+            history.as_earlier = None;
             lift(&mut history);
             assert!(!authenticates(&mut history));
             lift(&mut history);
@@ -214,14 +208,11 @@ fn a_replacement_that_omits_a_user_does_not_doubt_a_change_of_its_grant() {
         (grant, "root ExtendMembership staff bob 200", "Allow"),
         (grant, "root EndMembership staff bob", "ImplicitDeny"),
     ] {
-        for level in [3, 4] {
-            let mut history = with_staff();
-            set_level(&mut history, level);
-            history.run(&format!("{before}\nsync\n{call}"));
-            change_members(&mut history, 1, |_| replacement(&[]));
-            assert_eq!(history.run("sync\nconflicts").ends_with("none\n"), level == 4, "{call}");
-            assert!(level == 3 || bob_may(&mut history, "s3:GetObject") == verdict, "{call}");
-        }
+        let mut history = with_staff();
+        history.run(&format!("{before}\nsync\n{call}"));
+        change_members(&mut history, 1, |_| replacement(&[]));
+        assert!(history.run("sync\nconflicts").ends_with("none\n"), "{call}");
+        assert_eq!(bob_may(&mut history, "s3:GetObject"), verdict, "{call}");
     }
 }
 
@@ -233,18 +224,6 @@ fn a_replacement_that_keeps_a_member_keeps_the_denies_against_a_removal_and_a_gr
     change_members(&mut history, 1, |bob| replacement(&[bob]));
     history.run("sync");
     assert_eq!(bob_may(&mut history, "sqs:SendMessage"), "ExplicitDeny");
-}
-
-#[test]
-fn a_cluster_at_level_2_gets_no_newer_writes_from_a_directory() {
-    let mut history = with_staff();
-    set_level(&mut history, 2);
-    let before = history.replicas[0].log.len();
-    change_members(&mut history, 0, |bob| replacement(&[bob]));
-    set_active(&mut history, 0, Disabled);
-    history.run("root EnableUser ann");
-    let writes = history.replicas[0].log[before..].iter().flat_map(|it| &it.writes);
-    assert_eq!(writes.map(|write| Features::default().level_of(&write.key)).max(), Some(2));
 }
 
 #[test]
@@ -321,11 +300,17 @@ fn with_staff() -> History {
     history
 }
 
-fn set_level(history: &mut History, level: u32) {
-    history.replicas.iter_mut().for_each(|replica| replica.identity.set_feature_level(level));
+/// Sets the status of `ann` as a directory does.
+/// Below feature level 3, a directory deactivated a user in the administrators' slot.
+#[expect(clippy::ptr_arg, reason = "the signature of `Rewrite`")]
+fn share_the_slot(_: &identity::Identity, _: &str, writes: &mut Vec<crdt::Write>) {
+    const USER_DISABLED: u16 = 160;
+    for write in writes.iter_mut().filter(|it| model::Key::tag_of(&it.key) == Some(USER_DISABLED)) {
+        let model::Key { account, id, .. } = model::Key::from_bytes(&write.key).unwrap();
+        write.key = model::Key::new(account, id, USER_DISABLED, "").to_bytes();
+    }
 }
 
-/// Sets the status of `ann` as a directory does.
 fn set_active(history: &mut History, node: usize, status: UserStatus) {
     let root = history.caller(node, "root");
     let ann = history.find(node, root.account, UniqueIdKind::User, "ann");

@@ -3,7 +3,7 @@
 //! A history's clock advances one second with each step.
 
 use identity::{
-    Authority, Command, Error, Features, Identity, Issue, ListByPath, Outcome, Page, Query, Reply,
+    Authority, Command, Error, Identity, Issue, ListByPath, Outcome, Page, Query, Reply,
     ValidCaller,
     analysis::{Edit, Preview, PrincipalEffect},
     credentials::instance::{RegisterInstance, Status},
@@ -185,21 +185,7 @@ fn a_session_outlasts_a_longer_concurrent_grant() {
 }
 
 #[test]
-fn at_level_4_the_first_end_of_two_grants_counts_and_beside_a_removal_no_grant_does() {
-    let mut history = setup("sync");
-    history.run("level 4");
-    must(
-        &mut history,
-        "root GrantMembership oncall ada 100
-        b: root GrantMembership oncall ada 900
-        sync",
-    );
-    assert!(allows(&mut history, "b:"));
-    assert!(history.run("conflicts").contains("withheld: its allows after the first end"));
-    history.skip(100);
-    assert!(!allows(&mut history, "b:"));
-    assert_eq!(timed::ended(identity(&history), history.now()).count(), 0);
-
+fn beside_a_removal_no_grant_counts() {
     let mut history = setup(
         "root GrantMembership oncall ada 100
         sync
@@ -432,20 +418,6 @@ fn a_comparison_finds_the_gain_that_a_grant_hides() {
     let [gain] = &changed.effect.gained.found[..] else { panic!("{changed:?}") };
     assert_eq!(gain.example.action, "s3:GetObject");
     assert_eq!(gain.example.assumptions, ["a grant has ended"]);
-}
-
-#[test]
-fn a_grant_needs_level_3_and_a_permanent_membership_does_not() {
-    let history = setup("");
-    for (call, level) in [("GrantMembership", 3), ("AddUserToGroup", 1)] {
-        let Call::Command(command) = parse(call, &["oncall", "ada", "60"], &[]) else { panic!() };
-        let mut old = identity(&history).clone();
-        old.set_feature_level(2);
-        let outcome = with_ctx(&history, |ctx| identity::execute(&old, ctx, &command));
-        let Ok(Outcome::Write { writes, .. }) = outcome else { panic!("{outcome:?}") };
-        let levels = writes.iter().map(|write| Features::default().level_of_write(write));
-        assert_eq!(levels.max(), Some(level), "{call}");
-    }
 }
 
 /// Parses `VERB` + `Membership GROUP USER [SECS]` or `OwnerAttachment OWNER POLICY [SECS]`.

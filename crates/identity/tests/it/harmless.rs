@@ -43,7 +43,7 @@ fn a_rotation_outlasts_each_change_that_leaves_its_permission() {
         "root PutUserPolicy ada all allow:*\nroot RemoveUserFromGroup admins ada",
         "root PutUserPermissionsBoundary ada aws/AdministratorAccess",
     ] {
-        let mut history = raced(4, &format!("{change}\n{ROTATION}"));
+        let mut history = raced(&format!("{change}\n{ROTATION}"));
         assert_eq!(conflicts(&history), 0, "{change}");
         assert_eq!(working(&mut history, ["key3", "key4"]), [false, true], "{change}");
     }
@@ -64,7 +64,7 @@ fn a_rotation_is_doubted_by_each_change_that_may_refuse_it() {
         // The record lacks this key, so the rule cannot tell.
         &condition("aws:UserAgent"),
     ] {
-        let mut history = raced(4, &format!("{change}\n{ROTATION}"));
+        let mut history = raced(&format!("{change}\n{ROTATION}"));
         assert_eq!(working(&mut history, ["key4"]), [false], "{change}");
     }
 }
@@ -92,7 +92,7 @@ fn a_sessions_write_is_doubted_only_if_the_role_may_admit_fewer_requests() {
         (update(&[ada, &statement("Deny", &["ada"])]), false),
         (update(&[&ada.replace(r#""Action""#, condition)]), false),
     ] {
-        let mut history = setup(4);
+        let mut history = setup();
         history.run(&format!(
             "root CreateRole ops {}\nroot PutRolePolicy ops all allow:*\ncollect\nroot {change}
             open job b: ada AssumeRole ops\nb: job CreateAccessKey svc\ncollect",
@@ -107,20 +107,13 @@ fn a_users_own_rotation_outlasts_a_change_of_its_path() {
     let own = r#""Action":"iam:*","Resource":"arn:aws:iam::*:user/*${aws:username}""#;
     let policy = format!(r#"{{"Version":"2012-10-17","Statement":{{"Effect":"Allow",{own}}}}}"#);
     let race = "root UpdateUser svc svc /staff/\nb: svc CreateAccessKey svc";
-    let mut history = raced(4, &format!("root PutUserPolicy svc own {policy}\ncollect\n{race}"));
+    let mut history = raced(&format!("root PutUserPolicy svc own {policy}\ncollect\n{race}"));
     assert_eq!(working(&mut history, ["key4"]), [true]);
-}
-
-#[test]
-fn below_level_4_any_change_of_the_author_doubts_its_calls() {
-    let mut history = raced(3, &format!("root TagUser ada team=x\n{ROTATION}"));
-    assert_eq!(working(&mut history, ["key4"]), [false]);
 }
 
 #[test]
 fn administrators_who_replace_their_policy_are_not_locked_out() {
     let mut history = raced(
-        4,
         "root TagUser ada team=x
         b: ada CreatePolicy All allow:*
         b: ada AttachGroupPolicy admins All
@@ -138,13 +131,10 @@ fn only_a_service_control_policy_that_can_deny_doubts_a_members_root_user() {
         ("root AttachGuardRail key4 222222222222", true),
         ("root UpdateGuardRail key4 deny:iam:*\nroot AttachGuardRail key4 222222222222", false),
     ] {
-        let mut history = raced(
-            4,
-            &format!(
-                "root CreateGuardRail rail deny:s3:*\n{MEMBER} CreateAccessKey\ncollect\n{change}
+        let mut history = raced(&format!(
+            "root CreateGuardRail rail deny:s3:*\n{MEMBER} CreateAccessKey\ncollect\n{change}
                 b: {MEMBER} CreateAccessKey\nb: {MEMBER} DeleteAccessKey - key5"
-            ),
-        );
+        ));
         let newest = format!("key{}", 6 + change.matches("Update").count());
         assert_eq!(working(&mut history, [&newest]), [works], "{change}");
     }
@@ -153,7 +143,7 @@ fn only_a_service_control_policy_that_can_deny_doubts_a_members_root_user() {
 #[test]
 fn a_membership_that_copied_a_doubted_end_keeps_its_denies() {
     for expires_first in [false, true] {
-        let mut history = setup(4);
+        let mut history = setup();
         history.run("root DisableUser eve\nb: eve GrantMembership frozen svc 10");
         history.run("b: root AddUserToGroup frozen svc");
         if !expires_first {
@@ -172,7 +162,6 @@ fn a_membership_that_copied_a_doubted_end_keeps_its_denies() {
 #[test]
 fn the_extension_of_a_doubted_grant_is_withheld() {
     let mut history = raced(
-        4,
         "root DisableUser eve
         b: eve GrantMembership admins svc 100
         b: root ExtendMembership admins svc 1000",
@@ -183,7 +172,6 @@ fn the_extension_of_a_doubted_grant_is_withheld() {
 #[test]
 fn a_doubted_mode_that_requires_nothing_leaves_plain_saml_assertions_working() {
     let history = &mut raced(
-        4,
         "root CreateSAMLProvider idp metadata-1.xml
         collect
         root DisableUser eve
@@ -208,7 +196,7 @@ fn a_tag_or_a_deactivation_does_not_undo_a_deletion() {
     ] {
         let successor = "ada CreateUser svc\nada CreateAccessKey svc";
         let tagged = "root TagUser svc old=1\ncollect";
-        let mut history = raced(4, &format!("{tagged}\n{leave}\n{successor}\n{other}"));
+        let mut history = raced(&format!("{tagged}\n{leave}\n{successor}\n{other}"));
         assert_eq!(conflicts(&history), 0, "{}", history.run("conflicts"));
         assert_eq!(working(&mut history, ["key3", "key4"]), [false, true], "{other}");
     }
@@ -221,15 +209,15 @@ fn condition(key: &str) -> String {
     format!(r#"root PutUserPolicy ada no {{"Version":"2012-10-17","Statement":{{{deny},{when}}}}}"#)
 }
 
-fn setup(level: u32) -> History {
+fn setup() -> History {
     let mut history = History::recording();
-    history.run(&format!("level {level}\n{SETUP}"));
+    history.run(SETUP);
     history
 }
 
 /// Runs the steps, which must all write, and merges.
-fn raced(level: u32, steps: &str) -> History {
-    let mut history = setup(level);
+fn raced(steps: &str) -> History {
+    let mut history = setup();
     for step in steps.lines().map(str::trim) {
         let count = |it: &History| it.replicas.iter().map(|it| it.log.len()).sum::<usize>();
         let (before, said) = (count(&history), history.run(step));

@@ -75,6 +75,8 @@ impl Replica {
 #[derive(Clone)]
 pub(crate) struct History {
     pub(crate) replicas: [Replica; 2],
+    /// Gives each new transaction, with this action, the writes that an earlier release made.
+    pub(crate) as_earlier: Option<Rewrite>,
     pub(crate) accounts: Accounts,
     pub(crate) keys: KeyRing,
     pub(crate) request: RequestContext,
@@ -116,6 +118,7 @@ impl History {
             attach(&mut replica.identity);
         }
         Self {
+            as_earlier: None,
             replicas,
             accounts: Accounts(BTreeMap::from(accounts)),
             keys: KeyRing::new(vec![(1, [9; 32])], 1),
@@ -193,6 +196,10 @@ impl History {
                 String::new()
             }
             ["collect"] => self.collect(),
+            ["earlier-tags"] => {
+                self.as_earlier = Some(reassert_tagged);
+                String::new()
+            }
             ["level", level] => self.set_level(level.parse().unwrap()),
             ["may", principal, action, resource, context @ ..] => {
                 let context = context.iter().map(|entry| {
@@ -598,9 +605,13 @@ impl History {
         node: usize,
         caller: &Caller,
         action: &str,
-        writes: Vec<crdt::Write>,
+        mut writes: Vec<crdt::Write>,
     ) {
         let replica = &mut self.replicas[node];
+        if let Some(rewrite) = self.as_earlier {
+            rewrite(&replica.identity, action, &mut writes);
+            writes.sort_by(|one, other| one.key.cmp(&other.key));
+        }
         let deps = replica.identity.state().vector().clone();
         let origin = NodeId(u32::try_from(node).unwrap() + 1);
         let dot = Dot::new(origin, deps.get(&origin) + 1);
@@ -743,4 +754,18 @@ fn hide(value: &str) -> String {
 /// Runs a history and compares what it says.
 pub(crate) fn check_history(steps: &str, expected: expect_test::Expect) {
     expected.assert_eq(&History::new().run(steps));
+}
+
+pub(crate) type Rewrite = fn(&Identity, &str, &mut Vec<crdt::Write>);
+
+/// Below feature level 4, a new tag also re-asserted that its entity exists.
+fn reassert_tagged(identity: &Identity, action: &str, writes: &mut Vec<crdt::Write>) {
+    const HEAD: u16 = 1;
+    let Some(tag) = writes.iter().find(|it| action.starts_with("Tag") && it.value.is_some()) else {
+        return;
+    };
+    let tag = model::Key::from_bytes(&tag.key).unwrap();
+    let key = model::Key::new(tag.account, tag.id, HEAD, "").to_bytes();
+    let value = identity.state().get(&key)[0].value.clone();
+    writes.push(crdt::Write { key, value });
 }

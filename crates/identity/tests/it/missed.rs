@@ -395,18 +395,6 @@ fn a_large_addition_of_members_follows_one_marker() {
     );
 }
 
-#[test]
-fn below_level_4_a_removal_writes_only_its_tombstone() {
-    let mut history = History::new();
-    history.replicas.iter_mut().for_each(|replica| replica.identity.set_feature_level(3));
-    history.run("root CreateUser u\nsync\nroot PutUserPolicy u own allow:*");
-    history.run("b: root DeleteUser v\nb: root DeleteUserPolicy u own");
-    let written = history.replicas[1].log.iter().map(|transaction| transaction.writes.len());
-    assert_eq!(written.collect::<Vec<_>>(), [3, 1]);
-    history.sync();
-    assert!(!allows(&mut history, "s3:Get"));
-}
-
 fn cases() -> impl Iterator<Item = (Vec<&'static str>, &'static str)> {
     CASES.iter().flat_map(|(grants, removals)| {
         removals.split("; ").map(|removal| (grants.split(';').map(str::trim).collect(), removal))

@@ -23,7 +23,11 @@ fn check(steps: &str, expected: Expect) {
 /// At level 2 a new holder does not depend on the call that freed its name.
 fn check_at_level_2(steps: &str, expected: Expect) {
     let mut history = History::new();
-    history.replicas.iter_mut().for_each(|replica| replica.identity.set_feature_level(2));
+    history.as_earlier = Some(|_, _, writes| {
+        writes.retain(|it| {
+            !model::KeyRef::from_bytes(&it.key).unwrap().qualifier.starts_with("follows ")
+        });
+    });
     expected.assert_eq(&history.run(steps));
 }
 

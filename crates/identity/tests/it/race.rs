@@ -38,6 +38,7 @@ mod crashes;
 mod crowds;
 mod decisions;
 pub(crate) mod directory;
+mod earlier_levels;
 mod harmless;
 mod held;
 mod import;
@@ -51,7 +52,6 @@ mod reencryption;
 mod replay;
 mod restored;
 mod revocations;
-mod rise;
 mod rules;
 mod self_service;
 mod serial;
@@ -357,8 +357,7 @@ fn no_race_with_the_disabling_of_a_user_widens() {
 #[test]
 fn histories_that_once_widened_do_not() {
     let world = World::new();
-    let older = known().filter(|plan| !self_service::needs_level_4(plan));
-    let plans = older.map(|plan| at_level_3(plan, "abc")).chain(known());
+    let plans = known().map(|plan| lagging(plan, "abc")).chain(known());
     let widened = plans.filter_map(|plan| {
         let (came, said) = run(&world, &plan);
         (came.widened > 0).then(|| format!("{plan}\n  {said}\n"))
@@ -376,8 +375,15 @@ fn no_race_with_brief_issues_widens() {
     assert_none_widens(&world, seeds.map(|(seed, theme)| plan_of(seed, Some(theme)).1));
 }
 
-fn at_level_3(mut plan: Plan, nodes: &str) -> Plan {
-    plan.setup.push(format!("{LAGGING}3 {nodes}"));
+#[test]
+fn no_race_during_the_rise_of_the_level_widens() {
+    let plan = |seed: u64| lagging(Plan::random(!seed), ["a", "ab"][seed as usize % 2]);
+    assert_none_widens(&World::new(), seeds(20, 200).map(plan));
+}
+
+/// Keeps the named nodes at the floor.
+fn lagging(mut plan: Plan, nodes: &str) -> Plan {
+    plan.setup.push(format!("{LAGGING}{} {nodes}", identity::Features::FLOOR));
     plan
 }
 

@@ -303,12 +303,6 @@ fn the_caller_needs_each_action() {
 }
 
 #[test]
-fn a_deletion_below_level_4_leaves_nothing() {
-    let history = after(&format!("level 3; {DISMANTLE}; sec DeleteUser bob"));
-    assert!(!history.replicas[0].identity.state().range(&[]).any(|(key, _)| is_entry(&key)));
-}
-
-#[test]
 fn a_deletion_expires_after_30_days_and_before_its_revocations() {
     let mut history = after(DISMANTLE);
     history.clock_error_secs = -40 * 86_400;

@@ -489,10 +489,8 @@ fn only_identity_policies_take_short_arns() {
     for arn in ["arn:aws:sqs", "arn:aws:s3:*", "arn:aws:iam:*:1", "arn:aws:sqs:${a:b}:${a:c}"] {
         assert!(Document::parse_managed(&policy(arn)).is_ok(), "{arn}");
         assert!(Document::parse(&policy(arn), DocumentKind::Session).is_err(), "{arn}");
-        assert!(Document::has_short_arn(&policy(arn)), "{arn}");
     }
     for arn in ["arn:aws", "arn:aws:", "arn:aws:*", "arn:aws:s3:b", "arn:aws:s3::b", "arn:b:sqs"] {
         assert!(Document::parse_managed(&policy(arn)).is_err(), "{arn}");
     }
-    assert!(!Document::has_short_arn(&policy("arn:aws:sqs:*:*:*")));
 }

@@ -240,7 +240,7 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     Mutation {
         name: "a barrier waits for an absent replica",
         file: "crates/replication/src/stability.rs",
-        from: "!self.is_in_fleet(*node)",
+        from: "!self.is_replica(*node)",
         to: "self.roster.has(*node)",
         caught_by: plan!("stable_omits_replicas"),
     },

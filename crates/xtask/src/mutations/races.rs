@@ -45,15 +45,8 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     Mutation {
         name: "an import does not depend on its groups and policies",
         file: "crates/identity/src/import/edit.rs",
-        from: "declare(self.job.identity, &mut self.writes, id, Fact::Exists);",
+        from: "self.writes.declare(id, Fact::Exists);",
         to: "",
-        caught_by: CLOSED,
-    },
-    Mutation {
-        name: "a cluster of level 2 writes the qualifiers of level 3",
-        file: PRECONDITIONS,
-        from: "const FEATURE_LEVEL: u32 = 3;",
-        to: "const FEATURE_LEVEL: u32 = 2;",
         caught_by: CLOSED,
     },
     Mutation {

@@ -1,27 +1,22 @@
 //! Stores the values that a directory sent.
 //!
-//! **Invariants.** A change of attributes never settles an identifier. From level 4 it writes
-//! none. Below that level it must copy them, so it depends on their writers, and it is refused
-//! while they are in conflict.
+//! **Invariants.** A change of attributes writes no identifier, so it never settles one.
 
 use std::collections::BTreeMap;
 
-use model::{Key, UniqueId, UniqueIdKind};
+use model::{Key, UniqueId};
 use serde_json::Value;
 use wire::v1;
 
-use super::{
-    FEATURE_LEVEL, Identifier, attributes, combined, combined_attributes, from_text, ranked, shown,
-    to_text,
-};
+use super::{Identifier, attributes, combined, combined_attributes, from_text, ranked};
 use crate::{
-    Error, Identity,
+    Identity,
     directory::Batch,
-    merge::{fact::Fact, footprint::without_copying, preconditions::declare},
+    merge::{fact::Fact, footprint::without_copying},
     state::{
         Writes,
         entity::Entity,
-        field::{self, DIRECTORY_ATTRIBUTE, DIRECTORY_PROFILE, NAME},
+        field::{DIRECTORY_ATTRIBUTE, DIRECTORY_PROFILE, NAME},
     },
 };
 
@@ -69,44 +64,20 @@ impl ProfileChange {
             Identifier::Name => self.display_name.as_ref(),
         }
     }
-
-    fn applied_to(&self, old: v1::DirectoryProfile) -> v1::DirectoryProfile {
-        let Self { external_id, display_name, attributes: sent, removes_others } = self.clone();
-        let mut attributes = from_text(if removes_others { "" } else { &old.attributes });
-        for (name, value) in sent {
-            match value {
-                Some(value) => attributes.insert(name, value),
-                None => attributes.remove(&name),
-            };
-        }
-        v1::DirectoryProfile {
-            external_id: external_id.unwrap_or(old.external_id),
-            display_name: display_name.unwrap_or(old.display_name),
-            attributes: to_text(attributes),
-        }
-    }
 }
 
 impl Batch<'_> {
     /// Stores a change of the profile. A creation or rename must be in the batch already.
-    pub(in crate::directory) fn set_profile(
-        &mut self,
-        id: UniqueId,
-        change: &ProfileChange,
-    ) -> Result<(), Error> {
+    pub(in crate::directory) fn set_profile(&mut self, id: UniqueId, change: &ProfileChange) {
         let entity = Entity { account: self.ctx.caller.account, id };
         if change.is_empty() {
-            return Ok(());
-        }
-        if !uses_own_slots(self.identity, entity) {
-            return self.set_combined(entity, change);
+            return;
         }
         // These compare with the stored values, but change a slot only to one that the caller sent.
         without_copying(|| {
             self.set_identifiers(entity, change);
             self.set_attributes(entity, change);
         });
-        Ok(())
     }
 
     fn set_identifiers(&mut self, entity: Entity, change: &ProfileChange) {
@@ -132,9 +103,9 @@ impl Batch<'_> {
         }
     }
 
-    /// Writes one side of the combined profile again, so that a concurrent write of level 3 shows
-    /// as a conflict. That also ends a conflict whose sides differ only in `written` identifiers.
-    /// The side may hold another identifier, so the call depends on that one's unstable writers.
+    /// Writes one side of the combined profile again, so that an earlier release's concurrent write
+    /// shows as a conflict. That also ends a conflict whose sides differ only in `written`
+    /// identifiers. The side may hold another one, so the call depends on its unstable writers.
     fn reassert_combined(&mut self, entity: Entity, written: &[Identifier]) {
         let (identity, Entity { account, id }) = (self.identity, entity);
         let (key, combined) = (DIRECTORY_PROFILE.key(account, id), combined(identity, entity));
@@ -148,7 +119,7 @@ impl Batch<'_> {
             self.writes.put_bytes(&Key::new(account, id, DIRECTORY_PROFILE.tag(), ""), value);
             let copies = Identifier::ALL.iter().any(|it| !written.contains(it));
             if copies && identity.doubts().was_released(id, IDENTIFIERS) {
-                declare(identity, &mut self.writes, id, Fact::Follows(IDENTIFIERS));
+                self.writes.declare(id, Fact::Follows(IDENTIFIERS));
             }
         }
     }
@@ -170,29 +141,6 @@ impl Batch<'_> {
                 None => remove_attribute(&mut self.writes, self.identity, entity, name),
             }
         }
-    }
-
-    fn set_combined(&mut self, entity: Entity, change: &ProfileChange) -> Result<(), Error> {
-        let Self { identity, writes, .. } = self;
-        let mut sides = combined(identity, entity).into_iter().map(Option::unwrap_or_default);
-        if sides.all(|side| change.applied_to(side.clone()) == side) {
-            return Ok(());
-        }
-        // No token names a group.
-        let is_user = entity.id.kind() == Some(UniqueIdKind::User);
-        for identifier in Identifier::ALL.into_iter().filter(|_| is_user) {
-            let stored = identifier.texts(identity, entity);
-            let fact = match change.sent(identifier) {
-                Some(text) if stored == [&**text] => continue,
-                Some(_) => Fact::Releases,
-                None if stored.len() > 1 => return Err(identity.contested(entity)),
-                None if identity.doubts().was_released(entity.id, IDENTIFIERS) => Fact::Follows,
-                None => continue,
-            };
-            declare(identity, writes, entity.id, fact(IDENTIFIERS));
-        }
-        writes.put(&DIRECTORY_PROFILE, entity.id, &change.applied_to(shown(identity, entity)));
-        Ok(())
     }
 }
 
@@ -226,12 +174,4 @@ pub(super) fn remove_attribute(
     } else {
         writes.remove_of(&DIRECTORY_ATTRIBUTE, entity.id, name);
     }
-}
-
-/// A node can receive a write to the newer slots before it learns the cluster's level. Those slots
-/// would hide its write to the combined profile.
-fn uses_own_slots(identity: &Identity, Entity { account, id }: Entity) -> bool {
-    let is_used = |tag| identity.slots(&Key::field_prefix(account, id, tag)).next().is_some();
-    identity.feature_level() >= FEATURE_LEVEL
-        || field::tags(|row| row.is_profile_part()).any(is_used)
 }

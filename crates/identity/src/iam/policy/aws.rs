@@ -55,21 +55,15 @@ impl AwsPolicy {
     /// Returns the existing policy with exactly this ARN.
     pub(crate) fn find(identity: &Identity, arn: &str) -> Option<Self> {
         let policy = Self::named(arn.rsplit('/').next()?);
-        (policy.is_offered(identity) && policy.arn(identity) == arn).then_some(policy)
+        (policy.exists(identity) && policy.arn(identity) == arn).then_some(policy)
     }
 
     pub(crate) fn all(identity: &Identity) -> BTreeSet<Self> {
         let catalog = identity.organization().map(|organization| organization.entity());
         let loaded = catalog.map(|catalog| identity.qualifiers_ever(&AWS_POLICY_DETAILS, catalog));
         let loaded = loaded.into_iter().flatten().filter_map(|id| id.parse().ok());
-        let built_in = BUILT_IN.keys().copied().filter(|id| Self(*id).is_offered(identity));
+        let built_in = BUILT_IN.keys().copied().filter(|id| Self(*id).exists(identity));
         built_in.chain(loaded).map(Self).collect()
-    }
-
-    /// Returns true if a call can name the policy. Nodes below level 4 lack Writ's own policies.
-    fn is_offered(self, identity: &Identity) -> bool {
-        let is_new = self.built_in().is_some_and(|policy| policy.name.starts_with("Writ"));
-        self.exists(identity) && (!is_new || identity.feature_level() >= 4)
     }
 
     pub(crate) fn id(self) -> UniqueId {

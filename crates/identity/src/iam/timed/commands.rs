@@ -15,7 +15,7 @@ use crate::{
     Ctx, Error, Identity, Outcome, Read, Reply,
     authz::authorize::Extra,
     iam::{access_request, attachment, group},
-    merge::{fact::Fact, reliance, revocations},
+    merge::{fact::Fact, reliance},
     state::Writes,
 };
 
@@ -103,7 +103,7 @@ pub(crate) fn end(identity: &Identity, ctx: &Ctx<'_>, subject: &Subject) -> Resu
     let ends_ms = shown.ends_ms.min(ctx.now.ms());
     link.rely_on_original(identity);
     link.remove(&mut writes);
-    declare_timed(identity, link, &mut writes);
+    declare_timed(link, &mut writes);
     let reply = v1::TimedGrant { ends_ms, status: super::list::ENDED.to_owned(), ..shown };
     finish(identity, ctx, (action, writes), reply)
 }
@@ -124,7 +124,7 @@ pub(crate) fn expire(
     let mut writes = Writes::new(link.holder.account);
     link.rely_on_original(identity);
     link.remove(&mut writes);
-    declare_timed(identity, *link, &mut writes);
+    declare_timed(*link, &mut writes);
     Ok(Outcome::written(writes, Reply::Done))
 }
 
@@ -174,16 +174,14 @@ fn write(
         }
     }
     link.put(&mut writes, &tenure);
-    declare_timed(identity, link, &mut writes);
+    declare_timed(link, &mut writes);
     let reply = show(identity, link, &Read::Known(tenure), ctx.now).unwrap_or_default();
     finish(identity, ctx, (action, writes), reply)
 }
 
 /// Keeps a concurrent import of the holder from doubting the call.
-fn declare_timed(identity: &Identity, link: Link, writes: &mut Writes) {
-    if revocations::is_enabled(identity) {
-        writes.declare(link.holder.id, Fact::Timed);
-    }
+fn declare_timed(link: Link, writes: &mut Writes) {
+    writes.declare(link.holder.id, Fact::Timed);
 }
 
 /// Records the dependencies of the IAM action that authorized the call.

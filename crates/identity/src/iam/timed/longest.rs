@@ -11,15 +11,13 @@ use wire::{Message, transaction::Meta, v1};
 use super::Link;
 use crate::{
     Identity,
-    merge::revocations,
     state::{field, index::differ},
 };
 
 /// Returns true if every concurrent call has seen the link's earlier writes, or those only extend.
 pub(super) fn only_extends(identity: &Identity, link: Link) -> bool {
     let sides = identity.slot(&link.key());
-    revocations::is_enabled(identity)
-        && !differ(sides)
+    !differ(sides)
         && sides.iter().all(|side| identity.doubts().is_stable(&side.dot) || end(side).is_some())
 }
 

@@ -10,11 +10,7 @@ use model::Key;
 use wire::transaction::Meta;
 
 use super::{GrantFault, Link, is_grant_write};
-use crate::{
-    COMMANDS, Command, Error, Identity,
-    iam::group::is_permanent,
-    merge::{footprint, revocations},
-};
+use crate::{COMMANDS, Command, Error, Identity, iam::group::is_permanent, merge::footprint};
 
 /// Checks the writes of a command that a client sent, and that is no resolution of a conflict.
 pub(crate) fn check(
@@ -36,7 +32,7 @@ pub(crate) fn check(
     // The conflict already allows until the end, and denies after it.
     if sound().any(is_permanent) {
         writes.remove(at);
-    } else if revocations::is_enabled(identity) {
+    } else {
         // The whole call is then doubted with the grant, and `reject` finds it authorized.
         let unstable = sound().filter(|side| !identity.doubts().is_stable(&side.dot));
         let sources = unstable.map(|side| (side.dot.actor, side.dot.counter));

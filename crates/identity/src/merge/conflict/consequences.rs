@@ -9,7 +9,7 @@ use wire::{transaction::Meta, v1::BinCause};
 use crate::{
     COMMANDS, Identity,
     iam::user_status::{self, BY_DIRECTORY},
-    merge::{footprint::without_copying, marker, missed::NOT_FOUND, reliance, revocations},
+    merge::{footprint::without_copying, marker, missed::NOT_FOUND, reliance},
     state::{
         Writes,
         entity::Entity,
@@ -22,7 +22,7 @@ use crate::{
 /// Completes the sorted writes of one resolution.
 pub(super) fn add(identity: &Identity, now: Timestamp, writes: &mut Vec<Write>) {
     let account = writes.first().and_then(|write| Key::account_of(&write.key));
-    let Some(account) = account.filter(|_| revocations::is_enabled(identity)) else { return };
+    let Some(account) = account else { return };
     let mut added = Writes::new(account);
     for Write { key: bytes, value } in &*writes {
         let Ok(key) = Key::from_bytes(bytes) else { continue };
@@ -56,7 +56,6 @@ pub(super) fn add(identity: &Identity, now: Timestamp, writes: &mut Vec<Write>) 
 pub(super) fn of(identity: &Identity, key: &Key, value: Option<&Value>) -> Vec<(Key, Value)> {
     let (&Key { account, id, .. }, tag) = (key, key.field.tag);
     match value {
-        _ if !revocations::is_enabled(identity) => Vec::new(),
         None if tag == HEAD.tag() => {
             let prefix = Key::entity_prefix(account, id);
             let slots =
@@ -103,10 +102,7 @@ pub(super) fn deactivation(
 /// Returns the doubted call that gave a slot this value, unless the node has all of its causes.
 pub(super) fn kept_call(identity: &Identity, key: &Key, value: Option<&Value>) -> Option<Name> {
     let key = key.to_bytes();
-    let view = identity
-        .doubts()
-        .view(&key)
-        .filter(|it| differ(it) && revocations::is_enabled(identity))?;
+    let view = identity.doubts().view(&key).filter(|it| differ(it))?;
     let has_value = |side: &&Sibling<Meta>| side.value.as_ref() == value;
     let (mut doubted, sound): (Vec<_>, Vec<_>) =
         view.iter().partition(|side| identity.doubter(&key, &side.dot).is_some());

@@ -9,16 +9,13 @@ use crdt::Write;
 use model::{AccountId, Key, KeyRef, UniqueId, UniqueIdKind, fold};
 use wire::{Message, v1};
 
-use super::{
-    FEATURE_LEVEL,
-    marker::{self, Address, Item},
-};
+use super::marker::{self, Address, Item};
 use crate::{
     Command, Identity,
     command::rules::Values,
     credentials::api_key,
     iam::{policy::aws::AwsPolicy, service_linked_role::service_in, timed::is_grant_write},
-    merge::{creation, fact::Fact, reliance::fact_key, revocations},
+    merge::{creation, fact::Fact, reliance::fact_key},
     state::{
         Writes,
         entity::{Entity, arn},
@@ -46,8 +43,7 @@ const BY_ID: [UniqueIdKind; 3] = [UniqueIdKind::User, UniqueIdKind::Group, Uniqu
 pub(crate) fn follow(identity: &Identity, command: &Command, writes: &mut Vec<Write>) {
     let account = writes.first().and_then(|write| Key::account_of(&write.key));
     let gives = command.rules().values != Values::Reencrypts;
-    let Some(account) = account.filter(|_| gives && identity.feature_level() >= FEATURE_LEVEL)
-    else {
+    let Some(account) = account.filter(|_| gives) else {
         return;
     };
     let given = || writes.iter().filter_map(|it| Some((&*it.key, it.value.as_deref()?)));
@@ -65,14 +61,9 @@ pub(crate) fn follow(identity: &Identity, command: &Command, writes: &mut Vec<Wr
 }
 
 /// Makes a new access request depend on a denial or a cancellation that does not find it.
-pub(crate) fn follow_request(
-    identity: &Identity,
-    writes: &mut Writes,
-    id: &str,
-    (user, group): (Entity, Entity),
-) {
+pub(crate) fn follow_request(writes: &mut Writes, id: &str, (user, group): (Entity, Entity)) {
     let addresses = [UniqueId::root(user.account), user.id].map(Address::Id);
-    for address in addresses.iter().filter(|_| revocations::is_enabled(identity)) {
+    for address in &addresses {
         let item = marker::hash(user.account, address, &Item::new(&field::ACCESS_REQUEST, id));
         writes.declare(group.id, Fact::UnlessMissed(&item));
     }
@@ -120,8 +111,7 @@ impl After<'_> {
             self.look_at_renamed(id);
         } else if row.is_user_credential() {
             self.by_name_and_id(id, &item());
-            if !is_stored && api_key::id_in_slot(key).is_some() && revocations::is_enabled(identity)
-            {
+            if !is_stored && api_key::id_in_slot(key).is_some() {
                 self.add(id, &Address::Id(UniqueId::root(self.account)), &item());
             }
         } else if tag == ACCESS_KEY.tag() {

@@ -31,7 +31,7 @@ use crate::{
         fact::Fact,
         footprint::without_copying,
         reliance,
-        revocations::{self, CallKind, access, may_be_undone},
+        revocations::{CallKind, access, may_be_undone},
     },
     state::{
         entity::Entity,
@@ -62,7 +62,7 @@ pub(crate) fn reach_namesakes(
     command: &Command,
     writes: &mut Vec<Write>,
 ) {
-    let has_namesakes = revocations::is_enabled(identity) && !identity.index().crowded().is_empty();
+    let has_namesakes = !identity.index().crowded().is_empty();
     let removal =
         || if let Command::Provision(it) = command { in_provision(it) } else { command.removal() };
     let Some(removal) = has_namesakes.then(removal).flatten() else { return };
@@ -101,7 +101,7 @@ pub(crate) fn may_return(identity: &Identity, call: (&Caller, &str), key: &[u8])
 pub(crate) fn devices(identity: &Identity, call: (&Caller, &str), user: Entity) -> Vec<Entity> {
     let taken = identity.doubts().taken_from(user.id).filter(|key| may_return(identity, call, key));
     let slots = taken.filter_map(|key| KeyRef::from_bytes(key).ok());
-    let slots = slots.filter(|it| it.tag == MFA_OWNER.tag() && revocations::is_enabled(identity));
+    let slots = slots.filter(|it| it.tag == MFA_OWNER.tag());
     slots.map(|KeyRef { id, .. }| Entity { id, ..user }).collect()
 }
 

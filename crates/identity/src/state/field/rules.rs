@@ -341,10 +341,6 @@ impl Rules {
         self.ends_sessions() || self.kind == Kind::NameMark
     }
 
-    pub(crate) fn is_profile_part(&self) -> bool {
-        matches!(self.kind, Kind::DirectoryId | Kind::DirectoryAttribute)
-    }
-
     pub(crate) fn document(&self) -> Option<DocumentKind> {
         if let Content::Document(kind) = self.content { Some(kind) } else { None }
     }

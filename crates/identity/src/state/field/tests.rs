@@ -67,7 +67,6 @@ const QUESTIONS: &[Question] = &[
     ("ends role sessions", |it| yes(it.ends_role_sessions())),
     ("names an SCP", |it| yes(it.names_scp())),
     ("places an SCP", |it| yes(it.places_scp())),
-    ("part of a profile", |it| yes(it.is_profile_part())),
     ("leaves a service-linked role", |it| yes(it.leaves_linked_role())),
 ];
 
@@ -105,11 +104,10 @@ fn the_page_of_fields_is_current() {
          sibling must allow, and that any may deny. If one sibling is a removal,\nonly the denials \
          count. An entity that has lost its name, or shares it undecided, reads as if its `HEAD` \
          were in conflict.\n\n\
-         | Tag | Field | Level | Content | In conflict |\n|---|---|---|---|---|\n",
+         | Tag | Field | Content | In conflict |\n|---|---|---|---|\n",
     );
-    for Rules { tag, name, since, about, reads, .. } in table::BY_TAG.iter().filter(|it| it.tag > 0)
-    {
-        page += &format!("| {tag} | `{name}` | {since} |{about} | {reads} |\n");
+    for Rules { tag, name, about, reads, .. } in table::BY_TAG.iter().filter(|it| it.tag > 0) {
+        page += &format!("| {tag} | `{name}` |{about} | {reads} |\n");
     }
     expect_file!["../../../../../docs/design/fields.md"].assert_eq(&page);
 }
@@ -119,7 +117,7 @@ fn a_key_needs_the_level_of_its_row() {
     let account = "123456789012".parse().unwrap();
     for row in rows() {
         let key = Key::new(account, UniqueId::root(account), row.tag, "shop").to_bytes();
-        let level = if row.tag == KEY_USE.tag() { api_key_use::FEATURE_LEVEL } else { row.since };
+        let level = row.since.max(Features::FLOOR);
         assert_eq!(Features::default().level_of(&key), level, "{}", row.name);
     }
 }

@@ -24,13 +24,14 @@ use super::{
 };
 use crate::{
     Authority, Ctx, Error, Identity, Quota, Session,
-    authority::{self, Needs},
+    authority::Needs,
     authz::{
         authorize::{Extra, demand},
         principal::{Caller, Federation},
     },
     credentials::credential::session_caller,
     iam::role::max_session_duration,
+    merge::earlier_levels,
     state::{entity::Entity, field::DELEGATED_POLICY, index::deny_all},
     sts::{Credentials, ROOT_SECS_MAX, mint, session_tags::SessionTags, tag_claims},
 };
@@ -282,7 +283,7 @@ pub(crate) fn stands(identity: &Identity, caller: &Caller, delegation: &Delegati
     grant.is_some_and(|grant| {
         grant.half.account == caller.account
             && grant.digest == *approval
-            && !authority::revocation::ends_old_approval(identity, &grant.approval)
+            && !earlier_levels::ends_old_approval(identity, &grant.approval)
     })
 }
 

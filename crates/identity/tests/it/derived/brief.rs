@@ -104,13 +104,6 @@ fn a_cached_session_notices_a_raced_revocation() {
     assert!(!cached.is_current(&history.replicas[1].identity, now));
 }
 
-#[test]
-fn below_feature_level_4_no_issue_is_brief() {
-    let mut history = with_backlog();
-    history.run(&format!("level 3\n{ROLE_SESSIONS}"));
-    assert_eq!(history.replicas[1].kept().brief_issues, []);
-}
-
 fn with_backlog() -> History {
     let mut history = with_eve();
     history.replicas.iter_mut().for_each(|replica| replica.identity.set_backlog_max(0));

@@ -53,14 +53,25 @@ fn revoking_a_subject_ends_the_federated_chains_of_earlier_releases() {
 fn a_delegate_ends_with_a_role_that_an_earlier_release_left_out_of_the_approval() {
     let mut history = with_chain();
     history.opened.get_mut("chained").unwrap().session.as_mut().unwrap().assumers.clear();
-    history.replicas[0].identity.set_feature_level(2);
+    history.as_earlier = Some(|_, _, writes| writes.iter_mut().for_each(omit_authority));
     let mut history = approve(history);
-    history.replicas[0].identity.set_feature_level(3);
+    history.as_earlier = None;
     must(&mut history, TRADE);
     assert_eq!(working(&history, 0, &["delegate"]), ["delegate"]);
     must(&mut history, "root RevokeRoleSessions ops");
     assert!(working(&history, 0, &["delegate"]).is_empty());
     assert!(history.run(TRADE).contains("ExpiredTradeInToken"));
+}
+
+/// Below feature level 3, an approval stored no authority.
+fn omit_authority(crdt::Write { key, value }: &mut crdt::Write) {
+    use wire::Message as _;
+    const DELEGATION_DECISION: u16 = 89;
+    if model::Key::tag_of(key) == Some(DELEGATION_DECISION) {
+        let mut decision = wire::v1::DelegationDecision::decode(value.as_deref().unwrap()).unwrap();
+        decision.approval.iter_mut().for_each(|approval| approval.authority.clear());
+        *value = Some(decision.encode_to_vec().into());
+    }
 }
 
 /// The subject `repo:bob` has signed in to `ops`, and then assumed `next` as `chained`.

@@ -22,16 +22,13 @@ fn a_users_mark_outlasts_a_clock_that_is_ahead_or_behind() {
 }
 
 #[test]
-fn a_roles_mark_outlasts_concurrent_prunings_and_stays_below_level_4() {
-    for (level, marks) in [(3, 3), (4, 2)] {
-        let mut history = with_eve();
-        history.run(&format!("level {level}"));
-        must(&mut history, &format!("{ROLE_SESSIONS}\nsync\nroot RevokeRoleSessions ops\nsync"));
-        let others = "root RevokeRoleSessions ops ann\nb: root RevokeRoleSessions ops bob\ncollect";
-        with_clock(&mut history, FORTY_DAYS, others);
-        assert_eq!((slots(&history, 211), super::conflicts(&history)), (marks, 0));
-        assert_eq!(working(&history, 1, &OF_ROLES), [""; 0]);
-    }
+fn a_roles_mark_outlasts_concurrent_prunings() {
+    let mut history = with_eve();
+    must(&mut history, &format!("{ROLE_SESSIONS}\nsync\nroot RevokeRoleSessions ops\nsync"));
+    let others = "root RevokeRoleSessions ops ann\nb: root RevokeRoleSessions ops bob\ncollect";
+    with_clock(&mut history, FORTY_DAYS, others);
+    assert_eq!((slots(&history, 211), super::conflicts(&history)), (2, 0));
+    assert_eq!(working(&history, 1, &OF_ROLES), [""; 0]);
 }
 
 #[test]

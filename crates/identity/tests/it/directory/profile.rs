@@ -1,34 +1,35 @@
-//! Races of the ids, names and attributes that a directory keeps, at levels 3 and 4 and across them.
+//! Races of the ids, names and attributes that a directory keeps, also beside the combined
+//! profile of earlier releases.
 //!
 //! `ann` is an administrator, and the directory calls as `root`. Each test is about `bob`.
 
 use identity::{
-    Command, Ctx, Error, Features, Page,
+    Command, Ctx, Error, Page,
     directory::{self, Kind, Memberships, Subject, UserKey, find_user},
 };
-use model::{Entropy, UniqueId};
-use wire::v1;
+use model::{Entropy, Key, UniqueId};
+use wire::{Message as _, v1};
 
-use super::{set_level, with_ann};
+use super::with_ann;
 use crate::{history::History, race::directory::patch_user};
 
-/// The level at which the directory provisioned `bob`, and the level of the race.
-const LEVELS: [(u32, u32); 3] = [(4, 4), (3, 4), (3, 3)];
+/// Provisions `bob` with a slot for each value, or with a combined profile.
+const STARTS: [fn() -> Bob; 2] = [Bob::new, Bob::combined];
 const KEYS: [&str; 6] = ["old", "new", "other", "bob", "zoë", "zoË"];
 
 #[test]
 fn a_patch_does_not_confirm_a_doubted_identifier() {
-    for (before, level) in LEVELS {
+    for start in STARTS {
         for (change, left) in [("- id:new", "zoë"), ("zoË", "old")] {
-            let mut it = Bob::new(before, level);
+            let mut it = start();
             it.history.run("a: root DisableUser ann");
             it.patch(1, "ann", change).unwrap();
             it.patch(1, "root", "- title:b").unwrap();
             for steps in ["sync", "collect"] {
                 it.history.run(steps);
-                assert_eq!(it.keys(), [left], "{before} {level} {change}");
-                assert_eq!(it.patch(0, "root", "- title:c").is_ok(), level == 4);
-                assert_eq!(it.keys(), [left], "{before} {level} {change}");
+                assert_eq!(it.keys(), [left], "{change}");
+                it.patch(0, "root", "- title:c").unwrap();
+                assert_eq!(it.keys(), [left], "{change}");
             }
             assert!(it.conflicts().iter().any(|(_, withheld)| withheld.starts_with("JWTs")));
             let shown = it.shown();
@@ -39,8 +40,8 @@ fn a_patch_does_not_confirm_a_doubted_identifier() {
 
 #[test]
 fn a_patch_that_races_a_new_id_neither_withholds_it_nor_revives_the_old_one() {
-    for before in [3, 4] {
-        let mut it = Bob::new(before, 4);
+    for start in STARTS {
+        let mut it = start();
         it.patch(1, "root", "- id:new").unwrap();
         it.patch(0, "root", "- title:b").unwrap();
         assert_eq!(it.keys(), ["new", "zoë"]);
@@ -53,34 +54,29 @@ fn a_patch_that_races_a_new_id_neither_withholds_it_nor_revives_the_old_one() {
 }
 
 #[test]
-fn a_conflict_of_level_3_stays_open_until_the_directory_sends_the_id() {
-    for level in [3, 4] {
-        let mut it = Bob::new(3, 3);
-        it.patch(1, "root", "- id:new").unwrap();
-        it.patch(0, "root", "- title:b").unwrap();
-        it.history.run("collect");
-        set_level(&mut it.history, level);
-        let patched = it.patch(0, "root", "- title:c");
-        assert_eq!(matches!(patched, Err(Error::ConcurrentModification { .. })), level == 3);
-        assert_eq!(it.keys(), ["zoë"]);
-        let withheld = "JWTs and proxy headers with an id or name that differs";
-        assert_eq!(it.conflicts(), [("directory_profile", withheld)]);
-        it.patch(0, "root", "- id:new").unwrap();
-        assert_eq!((it.keys(), it.conflicts()), (vec!["new", "zoë"], vec![]));
-    }
+fn a_conflict_of_combined_profiles_stays_open_until_the_directory_sends_the_id() {
+    let mut it = Bob::combined();
+    it.store_combined(1, "new", "a");
+    it.store_combined(0, "old", "b");
+    it.history.run("collect");
+    it.patch(0, "root", "- title:c").unwrap();
+    assert_eq!(it.keys(), ["zoë"]);
+    let withheld = "JWTs and proxy headers with an id or name that differs";
+    assert_eq!(it.conflicts(), [("directory_profile", withheld)]);
+    it.patch(0, "root", "- id:new").unwrap();
+    assert_eq!((it.keys(), it.conflicts()), (vec!["new", "zoë"], vec![]));
 }
 
 #[test]
 fn racing_or_doubted_attributes_withhold_nothing() {
-    for (before, level) in LEVELS {
+    for start in STARTS {
         for (author, first) in [("root", ""), ("ann", "root DisableUser ann")] {
-            let mut it = Bob::new(before, level);
+            let mut it = start();
             it.history.run(first);
             it.patch(0, "root", "- title:b").unwrap();
             it.patch(1, author, "- title:c").unwrap();
             assert_eq!(it.keys(), ["old", "zoë"]);
-            let kind = if level == 4 { "directory_attribute" } else { "directory_profile" };
-            assert_eq!(it.conflicts(), [(kind, "nothing")]);
+            assert_eq!(it.conflicts(), [("directory_attribute", "nothing")]);
             it.patch(0, "root", "- title:b").unwrap();
             assert_eq!((it.keys(), it.conflicts()), (vec!["old", "zoë"], vec![]));
         }
@@ -89,8 +85,8 @@ fn racing_or_doubted_attributes_withhold_nothing() {
 
 #[test]
 fn changes_of_different_values_merge() {
-    for before in [3, 4] {
-        let mut it = Bob::new(before, 4);
+    for start in STARTS {
+        let mut it = start();
         it.patch(0, "root", "zoË title:b").unwrap();
         it.patch(1, "root", "- id:new locale:").unwrap();
         it.history.run("collect");
@@ -101,10 +97,10 @@ fn changes_of_different_values_merge() {
 
 #[test]
 fn each_resolution_of_two_ids_leaves_the_chosen_one() {
-    for before in [3, 4] {
+    for start in STARTS {
         for rival in ["old", "other"] {
             for (choice, left) in [("1", &["new"][..]), ("2", &[rival]), ("remove", &[])] {
-                let mut it = Bob::new(before, 4);
+                let mut it = start();
                 it.patch(0, "root", "- id:new").unwrap();
                 it.patch(1, "root", &format!("- id:{rival}")).unwrap();
                 assert_eq!(it.keys(), ["zoë"]);
@@ -118,8 +114,8 @@ fn each_resolution_of_two_ids_leaves_the_chosen_one() {
 }
 
 #[test]
-fn removing_a_doubted_id_restores_that_of_level_3() {
-    let mut it = Bob::new(3, 4);
+fn removing_a_doubted_id_restores_that_of_the_combined_profile() {
+    let mut it = Bob::combined();
     it.history.run("root DisableUser ann");
     it.patch(1, "ann", "- id:new").unwrap();
     it.history.run("sync\nroot Resolve external_id remove\ncollect");
@@ -127,13 +123,11 @@ fn removing_a_doubted_id_restores_that_of_level_3() {
 }
 
 #[test]
-fn an_id_of_level_3_conflicts_with_a_concurrent_one_of_level_4() {
+fn an_id_in_a_combined_profile_conflicts_with_a_concurrent_one() {
     for (choice, left) in [("1", "new"), ("2", "other")] {
-        let mut it = Bob::new(3, 3);
-        it.history.replicas[0].identity.set_feature_level(4);
+        let mut it = Bob::combined();
         it.patch(0, "root", "- id:new").unwrap();
-        it.patch(1, "root", "- id:other").unwrap();
-        set_level(&mut it.history, 4);
+        it.store_combined(1, "other", "a");
         assert_eq!(it.keys(), ["zoë"]);
         let said = it.history.run("conflicts");
         assert!(said.contains("new zoë") && said.contains("other zoë"), "{said}");
@@ -143,29 +137,15 @@ fn an_id_of_level_3_conflicts_with_a_concurrent_one_of_level_4() {
 }
 
 #[test]
-fn a_patch_of_level_3_leaves_a_concurrent_id_of_level_4() {
-    let mut it = Bob::new(3, 3);
-    it.history.replicas[0].identity.set_feature_level(4);
+fn an_attribute_in_a_combined_profile_leaves_a_concurrent_id() {
+    let mut it = Bob::combined();
     it.patch(0, "root", "- id:new").unwrap();
-    it.patch(1, "root", "- title:b").unwrap();
+    it.store_combined(1, "old", "b");
     assert_eq!(it.keys(), ["new", "zoë"]);
     assert_eq!(it.conflicts(), [("directory_profile", "nothing")]);
-    // The second node has the newer slots, although it has not learnt the level.
     it.patch(1, "root", "- id:old").unwrap();
     assert_eq!((it.keys(), it.conflicts()), (vec!["old", "zoë"], vec![]));
     assert_eq!(it.shown().attributes, r#"{"locale":"a","title":"a"}"#);
-}
-
-#[test]
-fn a_cluster_below_level_4_gets_no_newer_write() {
-    for level in [2, 3] {
-        let mut it = Bob::new(level, level);
-        it.patch(0, "root", "bob id:new").unwrap();
-        it.patch(0, "root", "- title:b").unwrap();
-        assert_eq!(it.keys(), ["new", "bob"]);
-        let writes = it.history.replicas[0].log.iter().flat_map(|it| &it.writes);
-        assert!(writes.into_iter().all(|write| Features::default().level_of_write(write) <= level));
-    }
 }
 
 struct Bob {
@@ -175,17 +155,42 @@ struct Bob {
 
 impl Bob {
     /// The directory knows the user as `zoë`, with the id `old`.
-    fn new(before: u32, level: u32) -> Self {
-        let mut history = with_ann();
-        history.run("root CreateUser bob");
-        let account = history.caller(0, "root").account;
-        let id = history.find(0, account, model::UniqueIdKind::User, "bob");
-        set_level(&mut history, before);
-        let mut it = Self { history, id };
+    fn new() -> Self {
+        let mut it = Self::named("bob");
         it.patch(0, "root", "zoë id:old title:a locale:a").unwrap();
         it.history.run("collect");
-        set_level(&mut it.history, level);
         it
+    }
+
+    /// The same user, as an earlier release provisioned it.
+    fn combined() -> Self {
+        let mut it = Self::named("zo-2752b8868684");
+        it.store_combined(0, "old", "a");
+        it.history.run("collect");
+        it
+    }
+
+    fn named(name: &str) -> Self {
+        let mut history = with_ann();
+        history.run(&format!("root CreateUser {name}"));
+        let account = history.caller(0, "root").account;
+        let id = history.find(0, account, model::UniqueIdKind::User, name);
+        Self { history, id }
+    }
+
+    /// Writes the combined profile, as a node below feature level 4 did.
+    fn store_combined(&mut self, node: usize, external_id: &str, title: &str) {
+        const DIRECTORY_PROFILE: u16 = 162;
+        self.history.skip(1);
+        let root = self.history.caller(node, "root");
+        let profile = v1::DirectoryProfile {
+            external_id: external_id.to_owned(),
+            display_name: "zoë".to_owned(),
+            attributes: format!(r#"{{"locale":"a","title":"{title}"}}"#),
+        };
+        let key = Key::new(root.account, self.id, DIRECTORY_PROFILE, "").to_bytes();
+        let write = crdt::Write { key, value: Some(profile.encode_to_vec().into()) };
+        self.history.commit(node, &root, "Provision", vec![write]);
     }
 
     /// Takes the words of `ScimUpdateUser` after the user's name.

@@ -11,7 +11,6 @@ use policy::analysis::Analyzer;
 use super::{
     Subjects,
     decisions::{EXPIRE, HEAL, SETTLE},
-    nodes::LAGGING,
     plan::Plan,
     run,
     world::World,
@@ -45,19 +44,6 @@ fn each_case_has_its_right_answer_also_after_garbage_collection() {
         }
     }
     assert!(failed.is_empty(), "{}", failed.join("\n"));
-}
-
-/// This shows that each case tests a rule, and that the oracles notice lost revocations.
-#[test]
-fn each_case_has_a_wrong_answer_at_level_4() {
-    let (world, mut noticed, mut passed) = (World::new(), 0, Vec::new());
-    for (text, expected) in cases() {
-        let mut plan: Plan = text.parse().unwrap();
-        plan.setup.push(format!("{LAGGING}4 abc"));
-        passed.extend(wrong_answers(&world, &plan, expected).is_empty().then_some(text));
-        noticed += usize::from(run(&world, &plan).0.widened > 0);
-    }
-    assert!(passed.is_empty() && noticed >= 21, "{passed:#?}, {noticed} noticed");
 }
 
 #[test]
@@ -161,26 +147,6 @@ fn an_undelete_reports_the_changes_that_raced_the_deletion() {
                 |text: &str, part: &str| text.contains(part) && text.is_empty() == part.is_empty();
             assert!(has(&step.notes.concat(), note) && has(&step.refusal, refusal), "{step:?}");
         }
-    }
-}
-
-/// The oracle excuses the rejected grant in each history, but not the lost revocation beside it.
-#[test]
-fn an_excused_grant_hides_no_lost_revocation() {
-    let world = World::new();
-    for grant in [
-        "EnableMFADevice ann phone key9@1 key9@2",
-        "ApproveAccessRequest @request",
-        "ScimCreateUser eve id:x",
-    ] {
-        let plan = format!(
-            "AttachUserPolicy ann aws/WritSelfService; ann!RequestAccess g 5000; {LAGGING}4 abc \
-             | b adm!{grant}; b adm!UpdateAssumeRolePolicy ops trusts:ann; \
-             b UpdateAssumeRolePolicy ops trusts:ann; a DisableUser adm; a {HEAL}; a Reject *"
-        );
-        let plan = plan.parse().unwrap();
-        assert_eq!(world.race(&plan).operations.len(), 4, "{plan}");
-        assert!(run(&world, &plan).1.contains("despite b:UpdateAssumeRolePolicy"), "{plan}");
     }
 }
 

@@ -1,5 +1,4 @@
-//! Races that once widened access. Most still do at feature level 2, which shows that the oracle
-//! sees them.
+//! Races that once widened access.
 
 use super::{plan::Plan, run, world::World};
 
@@ -150,12 +149,8 @@ fn collecting_a_removed_context_provider_does_not_revive_a_session() {
     assert!(!session.works(&world, &race.collected, None));
 }
 
-/// Asserts that the history widens access at level 2, and not at the current level.
 fn check(line: &str) {
-    let mut world = World::new();
-    let plan = check_safe(&world, line);
-    world.base.set_feature_level(2);
-    assert!(run(&world, &plan).0.widened > 0, "level 2 is safe too: {plan}");
+    check_safe(&World::new(), line);
 }
 
 /// Asserts that the nodes accept every call, and that the merge does not widen access.

@@ -8,7 +8,7 @@
 //!
 //! The changes are `active`, `inactive`, `add:USER`, `remove:USER`, and `only:USER`, which replaces
 //! all members. `id:TEXT` sets a user's external id, and another `NAME:TEXT` sets an attribute.
-//! Without a text, they remove it. With `level:3`, the node has not learnt of level 4.
+//! Without a text, they remove it.
 
 use identity::{
     Command, Error, Identity,
@@ -91,20 +91,10 @@ pub(crate) fn patch_user(
     Provision::PatchUser(id, new_name, user_change(words), profile)
 }
 
-/// Returns a copy of the state at level 3, if the call asks for that.
-pub(super) fn at_older_level(identity: &Identity, words: &[String]) -> Option<Identity> {
-    words.iter().any(|word| word == "level:3").then(|| {
-        let mut older = identity.clone();
-        older.set_feature_level(3);
-        older
-    })
-}
-
 fn profile_change(words: &[&str]) -> ProfileChange {
     let mut change = ProfileChange::default();
     for (part, text) in words.iter().filter_map(|word| word.split_once(':')) {
         match part {
-            "level" => {}
             "id" => change.external_id = Some(text.to_owned()),
             _ => _ = change.attributes.insert(part.into(), (!text.is_empty()).then(|| text.into())),
         }

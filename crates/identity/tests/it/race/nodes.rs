@@ -50,8 +50,6 @@ pub(crate) struct Operation {
     pub(crate) issuer: Option<usize>,
     /// True for a removal that found nothing.
     pub(crate) is_missed: bool,
-    /// The feature level of its node.
-    pub(crate) level: u32,
 }
 
 impl Operation {
@@ -327,7 +325,6 @@ impl World {
             held,
             issuer,
             is_missed: !action.is_empty(),
-            level: identity.feature_level(),
         })
     }
 }

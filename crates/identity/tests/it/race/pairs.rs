@@ -6,7 +6,7 @@
 //!
 //! `WRIT_PAIRS=N` runs N pairs in a seeded order, from `WRIT_RACES_FROM` on. `all` runs all.
 //! `WRIT_PAIRS_WITH=TEXT,…` keeps only the calls with one of those texts.
-//! `WRIT_PAIRS_LEVEL=4` runs the nodes by the rules of that feature level.
+//! `WRIT_PAIRS_LEVEL=5` runs the nodes by the rules of that feature level.
 
 use std::{
     collections::BTreeSet,
@@ -113,23 +113,6 @@ fn no_pair_of_commands_widens_access_or_loses_a_revocation() {
     assert!(histories > 6 * count, "the pairs hardly race");
 }
 
-/// One pair for each way in which level 4 loses a revocation. The oracle gets no expected answer.
-#[test]
-fn the_pairs_find_the_lost_revocations_of_level_4() {
-    let (mut run, samples) = (Run::new(), samples());
-    for (calls, ending) in [
-        (["CreateAccessKey", "DeleteAccessKey ann #key"], "a<c; a Keep *"),
-        (["RemoveUserFromGroup", "ScimDeleteUser bob"], "Reject *"),
-        (["ScimCreateUser", "ScimUpdateUser #eve"], "Reject *"),
-        (["ApproveAccessRequest", "DenyAccessRequest #request"], "#request"),
-        (["PutGroupPolicy g j deny", "Undelete group/g; Undelete"], "Undelete group/g"),
-    ] {
-        let pair = calls.map(|call| *samples.iter().find(|it| it.1.contains(call)).unwrap());
-        run.cross(pair, &format!("{LAGGING}4 abc"));
-        assert!(run.failures.drain(..).any(|it| it.ends_with(ending)), "{calls:?}");
-    }
-}
-
 impl Run {
     fn new() -> Self {
         Self { worlds: worlds(), histories: 0, failures: Vec::new() }
@@ -191,10 +174,8 @@ impl Run {
         let found = read(&race);
         let (came, said) = judge(world, &plan, race);
         if came.widened > 0 {
-            // A long run shows it at once. The rules of an earlier level are expected to fail.
-            if !text.starts_with(LAGGING) {
-                writeln!(std::io::stderr().lock(), "a pair widens: {plan}\n  {said}").unwrap();
-            }
+            // A long run shows it at once.
+            writeln!(std::io::stderr().lock(), "a pair widens: {plan}\n  {said}").unwrap();
             self.failures.push(text.to_owned());
         }
         self.histories += 1;

@@ -2,13 +2,14 @@
 //!
 //! `WRIT_REPLAYS=N` sets the number of seeds. The test prints one hash of all transactions, digests,
 //! snapshots and conflicts. A change that alters no stored byte leaves that hash as it is.
+//! `WRIT_REPLAYS_LEVEL=5` runs the nodes by the rules of that feature level.
 
 use std::io::Write as _;
 
 use identity::Page;
 use twox_hash::XxHash3_128;
 
-use super::{at_level_3, known, plan::Plan, plan_of, self_service::needs_level_4, world::World};
+use super::{known, lagging, plan::Plan, plan_of, world::World};
 
 /// One node doubts a rename twice, the second time by a missed removal. Random plans rarely do.
 const TWO_CAUSES: &str = " | a AttachUserPolicy ann A; a ann!UpdateUser adm eve; \
@@ -17,10 +18,12 @@ const TWO_CAUSES: &str = " | a AttachUserPolicy ann A; a ann!UpdateUser adm eve;
 #[test]
 fn the_nodes_doubt_the_same_writes_as_the_model() {
     let seeds = std::env::var("WRIT_REPLAYS").map_or(100, |text| text.parse::<u64>().unwrap());
-    let older = known().filter(|plan| !needs_level_4(plan)).map(|plan| at_level_3(plan, "abc"));
-    let rising = (0..seeds / 10).map(|seed| at_level_3(Plan::random(!seed), "ab"));
-    let plans = known().chain(older).chain(rising).chain((0..seeds).map(|it| plan_of(it, None).1));
-    let (world, mut hash, mut count, mut with_doubt) = (World::new(), 0, 0, 0);
+    let rising = (0..seeds / 10).map(|seed| lagging(Plan::random(!seed), "ab"));
+    let plans = known().chain(rising).chain((0..seeds).map(|it| plan_of(it, None).1));
+    let (mut world, mut hash, mut count, mut with_doubt) = (World::new(), 0, 0, 0);
+    if let Ok(level) = std::env::var("WRIT_REPLAYS_LEVEL") {
+        world.base.set_feature_level(level.parse().unwrap());
+    }
     let plans = plans.chain([TWO_CAUSES.parse().unwrap()]);
     for plan in plans {
         let race = world.race(&plan);

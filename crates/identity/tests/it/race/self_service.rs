@@ -70,12 +70,6 @@ pub(super) fn link_in(reply: &Reply) -> Option<Link> {
     Some((**link).clone())
 }
 
-/// Returns true if a plan has a call that nodes refuse below feature level 4.
-pub(super) fn needs_level_4(plan: &Plan) -> bool {
-    let text = plan.to_string();
-    ["SignInLink", "MfaRequirement", "RequestAccess", "aws/Writ"].iter().any(|it| text.contains(it))
-}
-
 #[test]
 fn the_orders_refuse_a_session_without_mfa_while_the_requirement_may_stand() {
     let world = World::new();

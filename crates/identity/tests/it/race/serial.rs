@@ -16,7 +16,6 @@ use super::{
     answers::{Bits, Subjects},
     held::Held,
     nodes::{Holders, Operation, Race},
-    rise::unmarked_givers,
     words::{Names, Word},
     world::{Attempt, BEFORE, World},
 };
@@ -89,8 +88,6 @@ struct State {
     sessions: BTreeMap<usize, Held>,
     /// What comes of each operation that was tried.
     next: BTreeMap<usize, Next>,
-    /// For each missed removal that finds its item here, the [`unmarked_givers`].
-    unmarked: BTreeMap<usize, u64>,
     /// The questions that were asked, and those of them that it allows.
     asked: Bits,
     allowed: Bits,
@@ -98,8 +95,7 @@ struct State {
 
 impl State {
     fn new(identity: Identity, names: Names, sessions: BTreeMap<usize, Held>) -> Self {
-        let (next, unmarked) = Default::default();
-        Self { identity, names, sessions, next, unmarked, asked: 0, allowed: 0 }
+        Self { identity, names, sessions, next: BTreeMap::new(), asked: 0, allowed: 0 }
     }
 }
 
@@ -155,9 +151,6 @@ impl<'a> Orders<'a> {
                 continue;
             }
             let next = self.next(content, at);
-            let is_unmarked =
-                self.states[&content].unmarked.get(&at).is_some_and(|it| it & done != 0);
-            let next = if is_unmarked { Next::LeftOut } else { next };
             search.found.refused |= u64::from(!matches!(next, Next::Done(_))) << at;
             search.found.unauthorized |= u64::from(matches!(next, Next::Unauthorized)) << at;
             let (is_refused, then) = match next {
@@ -213,8 +206,6 @@ impl<'a> Orders<'a> {
         let attempted = attempted.and_then(|caller| {
             self.world.attempt(identity, names, (&caller, &operation.words), operation.moment)
         });
-        let found = attempted.iter().find(|attempt| attempt.action.is_empty());
-        let unmarked = found.map_or(0, |it| unmarked_givers(self.race, operation, &it.writes));
         let next = match attempted {
             // The machine gets another role, which is not the session that the history uses.
             Ok(attempt) if is_other_session(&attempt, operation) => Next::Refused,
@@ -241,7 +232,6 @@ impl<'a> Orders<'a> {
         };
         let state = self.states.get_mut(&content).unwrap();
         state.next.insert(at, next);
-        state.unmarked.extend((unmarked != 0).then_some((at, unmarked)));
         next
     }
 

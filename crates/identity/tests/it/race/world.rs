@@ -440,8 +440,6 @@ impl World {
             self.act(identity, at)?;
         }
         self.check_machine(identity, caller)?;
-        let older = super::directory::at_older_level(identity, words);
-        let identity = older.as_ref().unwrap_or(identity);
         let (mut call, entropy) = match instances::command(words) {
             Some((command, entropy)) => (Call::Command(command), entropy),
             None => (self.call(identity, words, moment)?, entropy(moment)),

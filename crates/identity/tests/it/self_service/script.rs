@@ -8,7 +8,7 @@
 use std::collections::BTreeMap;
 
 use identity::{
-    Command, Ctx, Error, Features, Identity, Page, Reply,
+    Command, Ctx, Error, Identity, Page, Reply,
     console::{
         link,
         login::{Attempt, Proof, find_user},
@@ -156,11 +156,6 @@ impl Script {
             ["conflicts"] => {
                 let all = identity.conflicts(account, &Page::default()).items;
                 list(all.iter().map(|it| it.kind.word().to_owned()).collect())
-            }
-            // A node refuses the last transaction below this level.
-            ["needs-level"] => {
-                let writes = history.replicas[node].log.last()?.writes.iter();
-                writes.map(|write| Features::default().level_of_write(write)).max()?.to_string()
             }
             _ => return None,
         })

@@ -21,7 +21,7 @@ use crate::{
             ways::{self, Slot},
         },
         missed::returning::may_skip,
-        revocations::{self, access},
+        revocations::access,
     },
     state::{
         entity::Entity,
@@ -41,7 +41,7 @@ const OFTEN_DELETED: &str = "this name was deleted so often that a later revocat
 /// Returns the value, or the obstacle.
 pub(super) fn value(identity: &Identity, key: &Key) -> Result<Option<Value>, &'static str> {
     let target = key.field.qualifier.parse().ok().filter(|_| field::rules(key.field.tag).is_link());
-    let ids = target.into_iter().chain([key.id]).filter(|_| revocations::is_enabled(identity));
+    let ids = target.into_iter().chain([key.id]);
     for entity in ids.map(|id| Entity { account: key.account, id }) {
         if loses_restriction(identity, entity) {
             return Err(REPLACED);
@@ -97,9 +97,6 @@ fn is_restricted(identity: &Identity, new: Entity, old: Entity) -> bool {
 /// Returns the side that gives no more access than any other.
 fn narrowest(identity: &Identity, key: &Key) -> Result<Option<Value>, &'static str> {
     let before = agreed(sound(identity, key))?.flatten();
-    if !revocations::is_enabled(identity) {
-        return Ok(before);
-    }
     let mut valid = valid(identity, key);
     if before.is_none()
         && let Some(side) = valid.iter().find(|it| is_only_deactivated(identity, key, it))

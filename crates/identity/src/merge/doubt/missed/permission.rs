@@ -19,7 +19,7 @@ use crate::{
             recheck::{is_refused, may_allow, text},
             when::When,
         },
-        level4::locked_out::is_locked_out,
+        earlier_levels::is_locked_out,
         record::{Decision, Record, arn_slots},
     },
     state::{

@@ -10,7 +10,7 @@ use wire::v1;
 
 use crate::{
     Error, Identity, Principal,
-    authority::{pruned, revocation},
+    authority::revocation,
     directory::{UserKey, find_user, has_key_at_end, may_name_user, released},
     state::{
         entity::Entity,
@@ -38,7 +38,7 @@ pub(crate) fn find(
     if released::may_be_of_former_holder(identity, (account, key), holder, issued) {
         return Found::Refused;
     }
-    // The rules below also cover the changes that left no mark, as below feature level 4.
+    // The rules below also cover the changes that left no mark, as in earlier releases.
     let disabled = |until_ms| disabled_users(identity, account, issued.ms()..=until_ms);
     let Some(user) = holder else {
         // Entra ID puts a prefix before the name of a leaver.
@@ -52,8 +52,7 @@ pub(crate) fn find(
         UserKey::Name(_) => (issued.secs() < created.secs(), named_ms(identity, user)),
         UserKey::ExternalId(_) => (false, created.ms()),
     };
-    let lacks_marks =
-        identity.feature_level() < pruned::FEATURE_LEVEL || matches!(key, UserKey::ExternalId(_));
+    let lacks_marks = matches!(key, UserKey::ExternalId(_));
     let has_left =
         |it| lacks_marks && identity.may_be_deleted(it) || has_key_at_end(identity, it, key);
     if is_older || issued.ms() <= held_from_ms && disabled(held_from_ms).any(has_left) {

@@ -3,24 +3,21 @@
 use super::Theme;
 
 /// `zo-2752b8868684` is the IAM name of both `zoë` and `zoË`.
-///
-/// Only an opening changes an id at level 3. That level stores nothing for an unchanged id, so a
-/// repeated call would not race.
 pub(super) const SUBJECTS: Theme = Theme {
     name: "subjects",
     base: &[],
     openings: &[
         "ScimUpdateUser {user} - id:y",
         "ScimUpdateUser {user} - id:y; root!ScimUpdateUser {user} - title:{value}",
-        "ScimUpdateUser {user} - id:y level:3",
-        "ScimUpdateUser {user} - id:y level:3; root!ScimUpdateUser {user} - title:x level:3",
+        "ScimUpdateUser {user} - id:y",
+        "ScimUpdateUser {user} - id:y; root!ScimUpdateUser {user} - title:x",
         "ScimUpdateUser {user} zoë",
         "ScimUpdateUser {user} - title:{value}",
     ],
     setup: &[
-        "ScimUpdateUser {user} - id:x title:z level:3",
+        "ScimUpdateUser {user} - id:x title:z",
         "ScimUpdateUser {user} - id:x",
-        "ScimUpdateUser {user2} zoë level:3",
+        "ScimUpdateUser {user2} zoë",
     ],
     calls: &[
         "ScimUpdateUser {user} - id:{value}",
@@ -28,7 +25,7 @@ pub(super) const SUBJECTS: Theme = Theme {
         "ScimUpdateUser {user} - id:",
         "ScimUpdateUser {user} - title:{value}",
         "ScimUpdateUser {user} - title:{value}",
-        "ScimUpdateUser {user} - title:{value} level:3",
+        "ScimUpdateUser {user} - title:{value}",
         "ScimUpdateUser {user} {user2} id:{value}",
         "ScimUpdateUser {user} zoë",
         "ScimUpdateUser zo-2752b8868684 zoË",
