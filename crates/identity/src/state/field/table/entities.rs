@@ -140,7 +140,7 @@ fields! {
         undelete: Definition(None), preview: Decides, shown: None, creator: None, limits: &[],
         access: Limits,
     }
-    /// A user's or group's whole directory profile, up to level 3.
+    /// A user's or group's whole directory profile, in the data of 0.3.0 and earlier.
     DIRECTORY_PROFILE: v1::DirectoryProfile = 162 {
         reads: "As fields 164 to 166.", since: 2, kind: Value, content: Plain, purpose: Setting,
         conflict: Inbox(K::DirectoryProfile), authority: MarkersOnly, markers: &[],
