@@ -443,20 +443,6 @@ tests:
 
   - interval: 1m
     input_series:
-      - {series: 'writ_replica_unreachable{job="writ-bad",instance="a",peer="4"}', values: 1x40}
-      - {series: 'writ_replica_unreachable{job="writ-good",instance="a",peer="4"}', values: 1 stale}
-    alert_rule_test:
-      - {alertname: WritReplicaUnreachable, eval_time: 0m}
-      - alertname: WritReplicaUnreachable
-        eval_time: 1m
-        exp_alerts:
-          - exp_labels: {severity: warning, job: writ-bad, peer: "4"}
-            exp_annotations:
-              summary: The Raft leader cannot connect to the replica.
-              runbook: deploy/monitoring/runbook.md#writreplicaunreachable
-
-  - interval: 1m
-    input_series:
       - {series: 'writ_writers_heard{job="writ-bad",instance="a"}', values: 1x40}
       - {series: 'writ_writers_heard{job="writ-bad",instance="b"}', values: 1x40}
       - {series: 'writ_writers_heard{job="writ-good",instance="a"}', values: 2x40}

@@ -299,14 +299,6 @@ groups:
           summary: A removed writer may still allow revoked access.
           runbook: deploy/monitoring/runbook.md#writremovedwritermayserve
 
-      - alert: WritReplicaUnreachable
-        expr: max by (job, peer) (writ_replica_unreachable) == 1
-        for: 1m
-        labels: {severity: warning}
-        annotations:
-          summary: The Raft leader cannot connect to the replica.
-          runbook: deploy/monitoring/runbook.md#writreplicaunreachable
-
       - alert: WritWriterIslands
         expr: min by (job) (writ_writers_heard > 0) < count by (job) (writ_writers_heard > 0)
         for: 2m

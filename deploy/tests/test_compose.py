@@ -185,7 +185,7 @@ def test_one_setting_turns_the_archive_on():
 def test_the_nodes_export_every_metric_of_the_alert_rules():
     names = set(re.findall(r"\bwrit_\w+", (DEPLOY / "monitoring/alerts.yaml").read_text()))
     # A healthy cluster has no such series. tests/e2e/cli/test_doctor_faults.py causes one.
-    names -= {"writ_replica_unreachable", "writ_replication_lagging"}
+    names -= {"writ_replication_lagging"}
 
     def check():
         assert not [name for name in names if not query(name)]

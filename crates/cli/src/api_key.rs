@@ -92,22 +92,10 @@ pub(crate) async fn run(
     };
     match command {
         Command::Create { user, valid_days, valid_seconds, operations, output: format, common } => {
-            // A node of an earlier release reads only the days.
-            let days =
-                valid_seconds.map(|secs| secs.div_ceil(86_400).try_into().unwrap_or(u32::MAX));
-            let valid_days = valid_days.or(days);
             let message = v1::CreateApiKeyRequest { user, valid_days, valid_seconds, operations };
-            let reply = create(&mut connect(&common).await?, message).await?;
+            let reply = connect(&common).await?.create_api_key(request(message)).await;
+            let reply = reply.map_err(Error::Refused)?.into_inner();
             output.show(format, format!("{}\n", reply.secret), || to_value(&reply))?;
-            if let (Some(secs), Some(v1::ApiKey { created_ms, expires_ms: Some(ms), .. })) =
-                (valid_seconds, reply.key)
-                && ms.saturating_sub(created_ms) / 1000 > secs
-            {
-                let ends = time(ms);
-                output.progress(&format!(
-                    "this node counts whole days: the key lasts until {ends}\n"
-                ))?;
-            }
             propagate(reply.consistency_token, common, environment, output).await?;
             Ok(Exit::Ok)
         }
@@ -202,8 +190,8 @@ async fn list(
     }
 }
 
-/// A revocation without a user also takes effect on a key that has not reached the node. A node of
-/// an earlier release needs the user, so this function looks for it first.
+/// A revocation without a user also takes effect on a key that has not reached the node. One with
+/// the user needs only the permission on that user, so this function looks for the user first.
 async fn revoke(
     client: &mut ApiKeysClient<Connection>,
     id: UniqueId,
@@ -237,25 +225,6 @@ fn parse_id(text: &str) -> Result<UniqueId, Error> {
     id.parse().map_err(|_| {
         Error::Usage("expected an API key, or an id from `writ api-key list`".to_owned())
     })
-}
-
-/// A node of an earlier release ignores `operations`. This function deletes the key that it made.
-async fn create(
-    client: &mut ApiKeysClient<Connection>,
-    message: v1::CreateApiKeyRequest,
-) -> Result<v1::CreateApiKeyReply, Error> {
-    let operations = message.operations;
-    let reply = client.create_api_key(request(message)).await.map_err(Error::Refused)?.into_inner();
-    let Some(key) = reply.key.as_ref().filter(|key| operations && !key.operations) else {
-        return Ok(reply);
-    };
-    let revocation = v1::RevokeApiKeyRequest { user: key.user.clone(), id: key.id.clone() };
-    let rest = match client.revoke_api_key(request(revocation)).await {
-        Ok(_) => String::new(),
-        Err(_) => format!(", and revoke the key {}, which can only call checks", key.id),
-    };
-    let cause = format!("this node's version has no keys for operations: upgrade it{rest}");
-    Err(Error::Refused(tonic::Status::unimplemented(cause)))
 }
 
 fn to_table(keys: Vec<v1::ApiKey>) -> String {

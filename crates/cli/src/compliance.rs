@@ -10,7 +10,7 @@ use clap::{Subcommand, ValueEnum, builder::PossibleValuesParser};
 use rpc::json::to_value;
 use rpc::v1::compliance_client::ComplianceClient;
 use serde_json::{Value, json};
-use tonic::{Code, Request, Status};
+use tonic::Request;
 use wire::v1;
 
 use self::report::Report;
@@ -82,7 +82,7 @@ pub(crate) async fn run(
             let message = request(v1::GetComplianceReportRequest {});
             let mut client = connect(&session, &common).await?;
             let reply = client.get_compliance_report(message).await;
-            let mut reply = reply.map_err(refused)?.into_inner();
+            let mut reply = reply.map_err(Error::Refused)?.into_inner();
             if !skip.iter().any(|name| name == catalog::NODES) {
                 let list = client.list_node_controls(request(v1::ListNodeControlsRequest {})).await;
                 reply.checks.extend(nodes::checks(&list.map(|list| list.into_inner().members)));
@@ -99,7 +99,7 @@ pub(crate) async fn run(
             let mut message = Request::new(v1::ApplyCompliancePresetRequest { dry_run });
             message.set_timeout(APPLY_WITHIN);
             let reply = connect(&session, &common).await?.apply_compliance_preset(message).await;
-            let reply = reply.map_err(refused)?.into_inner();
+            let reply = reply.map_err(Error::Refused)?.into_inner();
             let v1::ApplyCompliancePresetReply { changes, consistency_token: token } = &reply;
             output.result(&match format {
                 ListFormat::Table => to_table(changes),
@@ -123,13 +123,6 @@ async fn connect(
 ) -> Result<ComplianceClient<Connection>, Error> {
     let connection = session.connect_any(common, Prefer::Writers).await?;
     Ok(ComplianceClient::new(connection).max_decoding_message_size(REPLY_BYTES_MAX))
-}
-
-fn refused(status: Status) -> Error {
-    if status.code() == Code::Unimplemented {
-        return Error::Refused(Status::unimplemented("upgrade the node to use `writ compliance`"));
-    }
-    Error::Refused(status)
 }
 
 fn to_table(changes: &[v1::PresetChange]) -> String {

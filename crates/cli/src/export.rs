@@ -12,7 +12,6 @@ use model::Timestamp;
 use percent_encoding::percent_decode_str;
 use rpc::v1::transfer_client::TransferClient;
 use serde_json::{Value, json};
-use tonic::{Code, Status};
 use wire::v1;
 
 use crate::{
@@ -168,13 +167,7 @@ async fn ask(
         message.set_timeout(REPLAY_WITHIN);
         async move { client.export_history(message).await }
     });
-    match reply.await {
-        Err(Error::Refused(status)) if status.code() == Code::Unimplemented => {
-            let remedy = "the writer's release cannot read the past: upgrade it, or pass --archive";
-            Err(Error::Refused(Status::unimplemented(remedy)))
-        }
-        reply => reply,
-    }
+    reply.await
 }
 
 fn parse(page: &v1::ExportEntitiesReply) -> Result<Value, Error> {

@@ -133,7 +133,7 @@ pub(crate) async fn run(
         (status.replicas_behind, exit) = replicas::outlast(client, deadline).await?;
     }
     for key in status.keys.iter_mut().filter(|key| key.kind() == KeyKind::Session) {
-        // The node does not report a finished revocation, and an older node reports none.
+        // The node does not report a finished revocation.
         key.revokes_sessions |= revoke_sessions;
     }
     output.result(&match options.output {

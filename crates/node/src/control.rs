@@ -17,6 +17,7 @@ mod barrier;
 mod ca;
 mod codec;
 mod departure;
+mod earlier_levels;
 mod join;
 mod keys;
 pub(crate) mod lease;
@@ -40,20 +41,14 @@ use wire::v1::{self, ControlRefusal};
 
 use self::answer::Answers;
 pub use answer::{ANSWERS_MAX, RequestId};
-pub use ca::CERTIFICATES_LEVEL;
 pub use codec::ControlDecodeError;
-pub use departure::DEPARTURE_LEVEL;
-pub use join::{
-    JOIN_TOKEN_ID_BYTES, JOIN_TOKEN_REVOCATION_LEVEL, JOIN_TOKENS_MAX, JoinToken, TokenHash,
-};
-pub use keys::{KEY_ROTATION_LEVEL, OLD_SESSION_KEYS_MAX, Rotation, SESSION_KEY_KEPT_MS, key_ids};
-pub use lease::OUTAGE_LEVEL;
+pub use join::{JOIN_TOKEN_ID_BYTES, JOIN_TOKENS_MAX, JoinToken, TokenHash};
+pub use keys::{OLD_SESSION_KEYS_MAX, Rotation, SESSION_KEY_KEPT_MS, key_ids};
 pub use name::{NAMES_MAX, claim_message};
-pub use profile::PROFILE_LEVEL;
 pub use proposal::{ProposalRefusal, may_propose};
 pub use restore::{Replacement, RestoreError};
 pub use roster::{ADDRESS_BYTES_MAX, NodeState, REGION_BYTES_MAX, Role, RosterEntry};
-pub use view::{FLEET_LEVEL, Views};
+pub use view::Views;
 
 /// The control plane's whole state. Clones share the parts that grow with the number of members.
 #[derive(Clone, Default, PartialEq)]
@@ -85,7 +80,7 @@ pub struct ControlState {
     stopped_writers: BTreeSet<NodeId>,
     /// The epoch of the last change of the active writers.
     writers_epoch: u64,
-    /// See [`Self::shared_epoch`]. It is 0 below [`FLEET_LEVEL`].
+    /// See [`Self::shared_epoch`]. It is 0 below the floor.
     shared_epoch: u64,
     /// The replica whose own view this is.
     viewer: Option<NodeId>,
@@ -135,14 +130,17 @@ impl ControlState {
     }
 
     fn apply_once(&mut self, command: Option<&v1::control_command::Command>) -> Applied {
-        let (before, had_fleet) = ((self.epoch, self.shared_epoch()), self.has_fleet());
+        let (before, had_shared) = ((self.epoch, self.shared_epoch()), self.has_shared_epoch());
         let applied = self.run(command);
-        self.note_epoch(before, had_fleet);
+        self.note_epoch(before, had_shared);
         applied
     }
 
     fn run(&mut self, command: Option<&v1::control_command::Command>) -> Applied {
         use v1::control_command::Command as C;
+        if let Some(command) = command.filter(|_| !self.cluster_id.is_empty()) {
+            self.check_level_of(command)?;
+        }
         match command {
             Some(C::InitCluster(init)) => self.init_cluster(init),
             // Nothing else makes sense before there is a cluster, and what this version does not

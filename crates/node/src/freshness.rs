@@ -14,11 +14,7 @@ use model::Timestamp;
 use replication::{Echoes, Witnesses};
 use thiserror::Error;
 
-use crate::{
-    Effect, Node, Role,
-    control::{OUTAGE_LEVEL, lease::limit_ms},
-    roster,
-};
+use crate::{Effect, Node, Role, control::lease::limit_ms, roster};
 
 /// The age of a missing proof: above every limit, and below the value for no limit.
 const UNPROVEN_MS: u64 = u64::MAX - 1;
@@ -228,11 +224,8 @@ impl Node {
     fn lease_witnesses(&self) -> Witnesses {
         if self.control.lease(self.me).enforced_majority {
             Witnesses::Majority
-        } else if self.control.feature_level() >= OUTAGE_LEVEL {
-            Witnesses::One
         } else {
-            // The waits of earlier releases rely on this.
-            Witnesses::Half
+            Witnesses::One
         }
     }
 

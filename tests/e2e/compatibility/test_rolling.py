@@ -1,7 +1,6 @@
 """A rolling upgrade from a released version under load loses no acknowledged write.
 
-`tests/soak rolling` runs this. The upgraded nodes export traces, so nodes of 22b2128 also receive
-transactions with a field that they do not know. If this build has the feature level of the release,
+`tests/soak rolling` runs this. If this build has the feature level of the release,
 the nodes then go back to the release under the same load.
 """
 
@@ -33,15 +32,13 @@ from support.cluster import (
 from support.collector import Collector
 from support.operations import OPERATIONS_SERVICE, over_http
 from support.people import link_fields
-from support.regions import LEASE_SECONDS, REPLICA, regions
+from support.regions import REPLICA
 from support.restored import succeeds
 from support.sign_in import Client, add_user
 
 RELEASED = os.environ.get("WRIT_RELEASED_BIN")
 # Without the variable, the tests are deselected.
 RELEASED_LEVEL = released.feature_level(os.environ["WRIT_RELEASE"]) if RELEASED else 0
-# The console and certificate renewal need level 2. Short ARNs and grants need level 3.
-HAS_CONSOLE, HAS_GRANTS = RELEASED_LEVEL >= 2, RELEASED_LEVEL >= 3
 # Each running node completes this many rounds of load between two steps of the upgrade.
 ROUNDS_PER_STEP = 20
 LIFETIME = "writ_certificate_lifetime_seconds"
@@ -71,8 +68,7 @@ def test_a_rolling_upgrade_under_load_loses_nothing(collector, cluster, monkeypa
     sessions = Sessions(cluster, Credentials.of(key))
     add_user(cluster, "ada")
     browser = Client(cluster)
-    if HAS_CONSOLE:
-        assert browser.sign_in("ada").status_code == 303
+    assert browser.sign_in("ada").status_code == 303
     load = Load(cluster)
 
     def change_version(number: int, old: Path, new: Path):
@@ -82,15 +78,10 @@ def test_a_rolling_upgrade_under_load_loses_nothing(collector, cluster, monkeypa
             replace(cluster, number, new, load)
             assert program(cluster, number) == new
             load.advance()
-        if HAS_CONSOLE:
-            # Both versions accept a session from the release, and one from this build.
-            later = Client(cluster)
-            assert later.sign_in("ada").status_code == 303
-            assert browser.names_at_all_writers() == later.names_at_all_nodes() == {"ada"}
-        elif number != cluster.numbers()[-1]:
-            assert Client(cluster).sign_in("ada").status_code == 503
-            assert cluster.metric(number, LIFETIME) > 365 * 86_400
-            assert "upgrade every node" in cluster.writ("keys", "rotate", "ca").stderr
+        # Both versions accept a session from the release, and one from this build.
+        later = Client(cluster)
+        assert later.sign_in("ada").status_code == 303
+        assert browser.names_at_all_writers() == later.names_at_all_writers() == {"ada"}
         # Nodes compare digests only at equal version vectors, so the load pauses here.
         cluster.wait("--timeout", "60s")
         cluster.assert_equal_digests()
@@ -152,32 +143,13 @@ def test_waits_stay_true_beside_an_old_and_a_new_replica(servers, monkeypatch):
         node.stop()
         start(node, new)
         check_waits()
-    # The last upgrade has taken both replicas out of Raft.
-    eventually(lambda: "RemoveNodes" in writer.log.read_text(), START_SECONDS)
     for replica in replicas:
         replica.stop()
         start(replica, new)
     check_waits()
 
 
-def test_a_short_arn_is_stored_only_if_every_node_supports_it(cluster):
-    names = (f"short-{serial}" for serial in itertools.count())
-
-    def is_stored():
-        text = allow("sqs:*").replace('"*"', '"arn:aws:sqs"')
-        try:
-            return cluster.iam(1).create_policy(PolicyName=next(names), PolicyDocument=text)
-        except ClientError:
-            return False
-
-    for number in cluster.numbers():
-        assert bool(is_stored()) == HAS_GRANTS
-        kill_and_choose(cluster, number, binary())
-        cluster.restart(number)
-    eventually(is_stored, START_SECONDS)
-
-
-def test_a_grant_needs_level_3_and_a_node_below_the_clusters_level_refuses(cluster):
+def test_both_versions_grant_and_a_node_below_the_clusters_level_refuses(cluster):
     iam = cluster.iam(1, prefix="~all")
     iam.create_group(GroupName="oncall")
     iam.put_group_policy(GroupName="oncall", PolicyName="p", PolicyDocument=allow("iam:*"))
@@ -189,13 +161,10 @@ def test_a_grant_needs_level_3_and_a_node_below_the_clusters_level_refuses(clust
 
     for number in cluster.numbers():
         done = grant()
-        if HAS_GRANTS:
-            assert done.returncode == 0, done
-            cluster.wait()
-            for reader in cluster.numbers():
-                of(cluster, "iam", reader, key).list_users()
-        else:
-            assert done.returncode != 0 and (number == 1 or "upgrade" in done.stderr), done
+        assert done.returncode == 0, done
+        cluster.wait()
+        for reader in cluster.numbers():
+            of(cluster, "iam", reader, key).list_users()
         kill_and_choose(cluster, number, binary())
         cluster.restart(number)
     eventually(lambda: grant().returncode == 0, START_SECONDS)
@@ -214,8 +183,7 @@ def test_a_grant_needs_level_3_and_a_node_below_the_clusters_level_refuses(clust
             process.kill()
 
 
-@pytest.mark.skipif(RELEASED_LEVEL < 4, reason="the release has no data of level 4")
-def test_both_versions_share_leases_and_the_data_of_level_4(cluster):
+def test_both_versions_share_leases_keys_and_links(cluster):
     """Both versions issue and revoke, under a profile in which every node needs a lease."""
     succeeds(cluster.writ("profile", "set", "production", "--deadline=all", "--lease=30s"))
     for upgraded in REPLICA, 1, 2:
@@ -238,7 +206,6 @@ def test_both_versions_share_leases_and_the_data_of_level_4(cluster):
         cluster.assert_equal_digests()
 
 
-@pytest.mark.skipif(RELEASED_LEVEL < 4, reason="the release has no help desk")
 def test_both_versions_doubt_the_same_resets(cluster):
     """An upgraded writer resets two users, while a released one promotes them."""
     iam, key = cluster.iam(1, prefix="~all"), new_user_key(cluster, "desk")
@@ -264,42 +231,6 @@ def test_both_versions_doubt_the_same_resets(cluster):
     [conflicts] = {cluster.writ(*listing, cluster.grpc(it)).stdout for it in WRITER_NUMBERS}
     assert "user iam: login profile" in conflicts
     cluster.assert_equal_digests()
-
-
-@pytest.mark.skipif(RELEASED_LEVEL != 3, reason="the rule changes between levels 3 and 4")
-def test_waits_stay_true_while_the_rule_for_leases_changes(tmp_path):
-    with contextlib.ExitStack() as stack:
-        with pytest.MonkeyPatch.context() as patch:
-            patch.setenv("WRIT_BIN", RELEASED)
-            site = stack.enter_context(regions(tmp_path))
-        site.kill(REPLICA)
-        site.start_replica()
-        for number in 3, 2:
-            site.kill(number)
-            site.start_node(number)
-
-        def levels():
-            nodes = json.loads(site.expect_writ(1, "status", "-o", "json"))["nodes"]
-            return [node["feature_level"] > RELEASED_LEVEL for node in nodes]
-
-        eventually(lambda: levels() == [False, True, True, True], START_SECONDS)
-        assert "upgrade" in site.writ(1, "profile", "set", "production", "--deadline=all").stderr
-        eventually(site.is_ready, START_SECONDS)
-        site.cut_region()
-        site.until_done(1, "node", "remove", "3")
-        # The released writer 1 fences the upgraded replica, so writer 3 must not renew its lease.
-        old, new = (("--endpoint", site.grpc(number)) for number in (1, 2))
-        assert "fenced: node 4" in site.expect_writ(1, "user", "disable", "eve", *old)
-        assert site.verdict(REPLICA, "eve") == "refuses"
-        assert "may still serve: node 3" in site.writ(2, "wait", "--scope=quorum", *new).stdout
-        site.kill(1)
-        site.start_node(1)
-        eventually(lambda: all(levels()), START_SECONDS)
-        done = site.writ(1, "user", "disable", "ada", f"--timeout={LEASE_SECONDS}s")
-        assert done.returncode == 3 and "may still serve: node 3" in done.stdout
-        site.network.heal()
-        site.until_done(1, "user", "disable", "ada")
-        assert "allows" not in [site.verdict(number) for number in (1, 2, 3, REPLICA)]
 
 
 def await_current_level(cluster) -> int:

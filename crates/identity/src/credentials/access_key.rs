@@ -16,7 +16,6 @@ use crate::{
         credential::{fresh_secret, secret_aad},
         user_credential::{check_owner, owner, owner_name},
     },
-    merge::record,
     state::{
         Writes,
         entity::{Entity, page_key},
@@ -240,8 +239,7 @@ pub(crate) fn update(
     let owner = owner(identity, ctx, "iam:UpdateAccessKey", user.as_ref())?;
     let key = key_of(identity, owner, key_id)?;
     // A deactivation is right for a doubted key too, and must not undo a concurrent deletion.
-    let needs_key = *status == Status::Active || identity.feature_level() < record::FEATURE_LEVEL;
-    if needs_key && identity.read(&ACCESS_KEY, key).must().is_none() {
+    if *status == Status::Active && identity.read(&ACCESS_KEY, key).must().is_none() {
         let (noun, name) = (EntityType::AccessKey, key_id.clone());
         return Err(Error::ConcurrentModification { noun, name });
     }

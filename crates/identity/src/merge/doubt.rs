@@ -73,8 +73,8 @@ use self::{
     when::{Cause, When},
 };
 use super::{
+    earlier_levels::is_restatable,
     fact::Fact,
-    level4::restated::is_restatable,
     marker::{self, Marker, anything},
     record::Record,
     reencrypted::{is_reencryption, is_same},

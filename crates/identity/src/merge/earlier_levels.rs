@@ -6,17 +6,18 @@
 //!
 //! **Invariants.** This file never changes its results.
 
-use crdt::{State, Value};
-use model::{AccountId, Credential, Key, UniqueId};
+use crdt::{State, Value, Write};
+use model::{AccountId, Credential, Key, KeyRef, UniqueId, UniqueIdKind};
 use wire::{transaction::Meta, v1};
 
 use super::revocations::access::is_inactive;
 use crate::{
     Identity,
     authority::{pruned, revocation::key},
+    iam::timed::is_grant_write,
     state::{
         entity::Entity,
-        field::{ACCESS_KEY, ACCESS_KEY_STATUS, SESSIONS_REVOKED, USER_DISABLED},
+        field::{self, ACCESS_KEY, ACCESS_KEY_STATUS, SESSIONS_REVOKED, USER_DISABLED},
         read::read,
     },
 };
@@ -36,6 +37,15 @@ pub(crate) fn is_locked_out<'a>(
     let disablings = Key::field_prefix(account, id, USER_DISABLED.tag());
     state.range(&disablings).any(|(slot, _)| least(&slot).is_some())
         || matches!(credential, Credential::AccessKey(key) if is_revoked(*key))
+}
+
+/// Returns true for a write that the fact `Restates` of level 4 covers.
+pub(crate) fn is_restatable(Write { key, value }: &Write) -> bool {
+    let Ok(KeyRef { id, tag, .. }) = KeyRef::from_bytes(key) else { return false };
+    let value = value.as_deref();
+    // An addition copies the end of a grant.
+    field::rules(tag).can_restate(value) && !is_grant_write(key, value)
+        || value.is_none() && id.kind() == Some(UniqueIdKind::AccessKey)
 }
 
 /// Returns true if only a directory has disabled the user in the administrators' slot. Below level

@@ -11,7 +11,6 @@ pub(crate) mod doubt;
 pub(crate) mod earlier_levels;
 pub(crate) mod fact;
 pub(crate) mod footprint;
-pub(crate) mod level4;
 pub(crate) mod marker;
 pub(crate) mod missed;
 pub(crate) mod name_claims;

@@ -35,9 +35,6 @@ use crate::{
     },
 };
 
-/// The feature level from which transactions have records.
-pub(crate) const FEATURE_LEVEL: u32 = 4;
-
 /// The records of so many milliseconds share an id.
 const SHARD_MS: u64 = 16;
 

@@ -25,7 +25,7 @@ use crate::{
         effective::everything,
     },
     iam::tag::{self, Tag},
-    merge::{fact::Fact, record},
+    merge::fact::Fact,
     organizations::root_access::managed,
     state::{
         Writes,
@@ -464,12 +464,8 @@ pub(crate) fn attach(identity: &Identity, ctx: &Ctx<'_>, edge: &ScpEdge) -> Resu
     } else {
         writes.put_of(&GUARD_RAIL_EDGE, place.id, id, &v1::Edge {});
         let whole = organization.entity().id;
-        if identity.feature_level() < record::FEATURE_LEVEL {
-            writes.reassert_of(identity, &GUARD_RAIL, whole, id);
-        } else {
-            // A copy of the document would conflict with a concurrent edit.
-            writes.declare(whole, Fact::ScpExists(id));
-        }
+        // A copy of the document would conflict with a concurrent edit.
+        writes.declare(whole, Fact::ScpExists(id));
     }
     Ok(Outcome::written(writes, Reply::Done))
 }

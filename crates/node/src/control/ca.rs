@@ -9,8 +9,6 @@ use wire::v1::{self, ControlRefusal};
 
 use super::{Applied, ControlState, done};
 
-/// The feature level from which certificates are short-lived and the CA can rotate.
-pub const CERTIFICATES_LEVEL: u32 = 2;
 /// The number of rotations that a client's CA certificate outlasts. rustls follows at most six.
 const CROSS_CERTIFICATES_MAX: usize = 4;
 
@@ -29,7 +27,7 @@ impl ControlState {
         let v1::RotateCa { replaced_key, certificate, key, cross_certificate, reissue_ms } =
             rotate.clone();
         let is_complete = key.is_some() && !certificate.is_empty() && !cross_certificate.is_empty();
-        if self.feature_level() < CERTIFICATES_LEVEL || !is_complete {
+        if !is_complete {
             return Err(ControlRefusal::Malformed);
         }
         // Comparing the encrypted key also detects a new key-encryption key.
@@ -83,8 +81,9 @@ mod tests {
 
     #[test]
     fn ca_rotation_waits_for_the_feature_level() {
-        let mut state = ControlState { feature_level: 1, ..cluster() };
-        assert_eq!(state.rotate_ca(&rotate(1)), Err(ControlRefusal::Malformed));
+        let state = ControlState { feature_level: 1, ..cluster() };
+        let command = v1::control_command::Command::RotateCa(rotate(1));
+        assert_eq!(state.check_level_of(&command), Err(ControlRefusal::Malformed));
     }
 
     fn cluster() -> ControlState {

@@ -9,12 +9,10 @@
 use std::{collections::BTreeSet, sync::Arc};
 
 use crdt::NodeId;
-use wire::v1::{self, ControlRefusal};
+use wire::v1::{self};
 
-use super::{Applied, ControlState, NodeState, OUTAGE_LEVEL, Role, RosterEntry, done};
+use super::{Applied, ControlState, NodeState, Role, RosterEntry, done};
 
-/// The feature level from which the control plane tracks and prunes removed replicas.
-pub const DEPARTURE_LEVEL: u32 = 3;
 /// The most stopped replicas that stay listed until the leader prunes them.
 const STOPPED_MAX: usize = 4;
 
@@ -36,17 +34,6 @@ impl ControlState {
         self.departing.iter().filter_map(|node| self.node(*node)).chain(self.removed_in_upgrade())
     }
 
-    /// Returns the writers that were removed since the upgrade to [`OUTAGE_LEVEL`] began, until it
-    /// ends. Earlier releases still apply the log then, so the state cannot list these writers.
-    pub(super) fn removed_in_upgrade(&self) -> impl Iterator<Item = &RosterEntry> {
-        let entries = || self.roster.values().take_while(|_| self.feature_level() < OUTAGE_LEVEL);
-        let upgraded = entries().filter(|entry| entry.feature_level >= OUTAGE_LEVEL);
-        let since = upgraded.map(|entry| entry.epoch).min().unwrap_or(u64::MAX);
-        entries().filter(move |entry| {
-            (entry.role, entry.state) == (Role::Writer, NodeState::Removed) && entry.epoch >= since
-        })
-    }
-
     /// Returns the departing nodes that have no lease.
     pub fn may_still_serve(&self) -> impl Iterator<Item = &RosterEntry> {
         self.departing().filter(|entry| self.lease(entry.node).promised_ms == 0)
@@ -64,7 +51,7 @@ impl ControlState {
         self.roster.values().filter(|entry| {
             (entry.role, entry.state) == (Role::Replica, NodeState::Removed)
                 && !self.departing.contains(&entry.node)
-                && self.feature_level() >= DEPARTURE_LEVEL
+                && self.tracks_stopped_replicas()
         })
     }
 
@@ -80,18 +67,11 @@ impl ControlState {
         &self.stopped_writers
     }
 
-    pub(super) fn tracks_departure_of(&self, node: NodeId) -> bool {
-        self.feature_level() >= if self.was_writer(node) { OUTAGE_LEVEL } else { DEPARTURE_LEVEL }
-    }
-
-    fn was_writer(&self, node: NodeId) -> bool {
+    pub(super) fn was_writer(&self, node: NodeId) -> bool {
         self.node(node).is_some_and(|entry| entry.role == Role::Writer)
     }
 
     pub(super) fn note_stopped(&mut self, node: NodeId) -> Applied {
-        if !self.tracks_departure_of(node) {
-            return Err(ControlRefusal::Malformed);
-        }
         self.remove_node(&v1::RemoveNode { node: node.0, epoch: 0 })?;
         self.departing.remove(&node);
         if self.was_writer(node) {
@@ -107,9 +87,6 @@ impl ControlState {
     }
 
     pub(super) fn prune(&mut self, v1::Prune { epoch, request_id }: &v1::Prune) -> Applied {
-        if self.feature_level() < DEPARTURE_LEVEL {
-            return Err(ControlRefusal::Malformed);
-        }
         self.forget_stopped(*epoch);
         Arc::make_mut(&mut self.answers).forget_up_to(request_id);
         done()
@@ -127,7 +104,10 @@ impl ControlState {
 mod tests {
     use model::Timestamp;
 
+    use wire::v1::{ControlRefusal, control_command::Command};
+
     use super::*;
+    use crate::control::earlier_levels::{DEPARTURE_LEVEL, OUTAGE_LEVEL};
     use crate::{Node, control::tests::command};
 
     #[test]
@@ -160,7 +140,8 @@ mod tests {
         assert!(state.departing().map(|entry| entry.node).eq([unleased, leased]));
         assert!(state.may_still_serve().map(|entry| entry.node).eq([unleased]));
         assert_eq!(state.lease(leased).promised_ms, 900);
-        assert_eq!(state.note_stopped(NodeId(1)), Err(ControlRefusal::Malformed));
+        let note = Command::NoteStopped(v1::NoteStopped { node: 1 });
+        assert_eq!(state.apply_once(Some(&note)), Err(ControlRefusal::Malformed));
         assert_eq!(ControlState::decode(&state.encode()), Ok(state));
     }
 
@@ -196,8 +177,12 @@ mod tests {
         let node = join(&mut state);
         state.apply(&command(&format!("remove {node}")));
         assert!(state.departing.is_empty() && state.pruning().is_none());
-        let prune = v1::Prune::default();
-        let replies = [state.note_stopped(node), state.prune(&prune), state.set_profile(None)];
+        let commands = [
+            Command::NoteStopped(v1::NoteStopped { node: node.0 }),
+            Command::Prune(v1::Prune::default()),
+            Command::SetProfile(v1::SetProfile::default()),
+        ];
+        let replies = commands.map(|command| state.apply_once(Some(&command)));
         assert!(replies.iter().all(|reply| *reply == Err(ControlRefusal::Malformed)));
     }
 
@@ -221,7 +206,8 @@ mod tests {
     fn under_a_deadline_for_all_a_majority_catches_up_between_two_changes_of_the_writers() {
         let mut state = cluster(OUTAGE_LEVEL);
         let profile = v1::Profile { lease_ms: 900, deadline_for_all: true, ..Default::default() };
-        assert!(cluster(DEPARTURE_LEVEL).set_profile(Some(&profile)).is_err());
+        let set = Command::SetProfile(v1::SetProfile { profile: Some(profile.clone()) });
+        assert!(cluster(DEPARTURE_LEVEL).apply_once(Some(&set)).is_err());
         state.set_profile(Some(&profile)).unwrap();
         let second = join_as(&mut state, "writer");
         assert!(state.lease(second).promised_majority);

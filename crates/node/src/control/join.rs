@@ -15,8 +15,6 @@ pub const JOIN_TOKENS_MAX: usize = 1_000;
 
 /// The length of a join token's id, which is the start of its hash.
 pub const JOIN_TOKEN_ID_BYTES: usize = 8;
-/// The feature level that introduced the revocation of join tokens.
-pub const JOIN_TOKEN_REVOCATION_LEVEL: u32 = 3;
 
 /// SHA-256 of a join token.
 pub type TokenHash = [u8; 32];
@@ -101,10 +99,6 @@ impl ControlState {
     }
 
     pub(super) fn forget_admission(&mut self, node: NodeId) -> Applied {
-        // An older node does not know the command, and gives the same refusal.
-        if self.feature_level() < JOIN_TOKEN_REVOCATION_LEVEL {
-            return Err(ControlRefusal::Malformed);
-        }
         self.admissions.remove(&node);
         done()
     }
@@ -115,8 +109,7 @@ impl ControlState {
     }
 
     pub(super) fn revoke_join_token(&mut self, id: &[u8]) -> Applied {
-        // An older node does not know the command, and gives the same refusal.
-        if self.feature_level() < JOIN_TOKEN_REVOCATION_LEVEL || id.len() != JOIN_TOKEN_ID_BYTES {
+        if id.len() != JOIN_TOKEN_ID_BYTES {
             return Err(ControlRefusal::Malformed);
         }
         let hash = self.join_tokens.keys().find(|hash| hash.starts_with(id)).copied();
@@ -137,7 +130,9 @@ mod tests {
             state.apply(&command(line));
         }
         let id = [b'a'; JOIN_TOKEN_ID_BYTES];
-        assert_eq!(state.revoke_join_token(&id), Err(ControlRefusal::Malformed));
+        let revoke = v1::RevokeJoinToken { id: id.to_vec() };
+        let revoke = v1::control_command::Command::RevokeJoinToken(revoke);
+        assert_eq!(state.apply_once(Some(&revoke)), Err(ControlRefusal::Malformed));
         state.apply(&command("update 1 host0:1 3"));
         assert_eq!(state.revoke_join_token(b""), Err(ControlRefusal::Malformed));
         assert_eq!(state.revoke_join_token(&id), done());

@@ -13,10 +13,6 @@ use wire::{
 
 use super::{Applied, ControlState, NodeState, Role, done};
 
-/// The feature level that introduced rotation.
-pub const KEY_ROTATION_LEVEL: u32 = 2;
-/// The feature level from which a revocation of all sessions does not wait for every writer.
-const PROMPT_REVOCATION_LEVEL: u32 = 3;
 /// The most old session keys that may wait for their sessions to expire.
 pub const OLD_SESSION_KEYS_MAX: usize = 64;
 /// How long an unused session key stays: the longest session, plus an hour for clock skew.
@@ -109,9 +105,6 @@ impl ControlState {
     }
 
     pub(super) fn change_keys(&mut self, change: &v1::ChangeKeys) -> Applied {
-        if self.feature_level() < KEY_ROTATION_LEVEL {
-            return Err(ControlRefusal::FeatureLevel);
-        }
         require(change.revision == self.key_revision())?;
         let mut rotation = self.rotation();
         match change.step.as_ref().ok_or(ControlRefusal::Malformed)? {
@@ -159,7 +152,7 @@ impl ControlState {
             rotation.revoke_sessions_below = key.id;
             // An absent writer must not keep the sessions alive at the others. It refuses new
             // sessions until it has the key, and no stored secret depends on a session key.
-            if self.feature_level() >= PROMPT_REVOCATION_LEVEL {
+            if self.revokes_promptly() {
                 switch(&mut rotation.session, add.now_ms);
                 // A replica renews its lease only with the writers' epoch, so one that misses this
                 // entry stops serving.

@@ -12,13 +12,7 @@ use std::sync::Arc;
 use crdt::NodeId;
 use wire::v1::{self, ControlRefusal};
 
-use super::{Applied, ControlState, Role, RosterEntry};
-
-/// The feature level from which Raft records leases.
-pub(crate) const LEASE_LEVEL: u32 = 2;
-/// The feature level from which one writer renews a lease, removed writers are tracked, and the
-/// profile can choose a deadline for all nodes or static replicas.
-pub const OUTAGE_LEVEL: u32 = 4;
+use super::{Applied, ControlState, RosterEntry};
 
 /// Returns a duration that can be compared: 0, which means no limit, becomes the longest.
 pub(crate) fn limit_ms(duration_ms: u64) -> u64 {
@@ -34,12 +28,6 @@ impl ControlState {
     pub(super) fn set_lease(&mut self, lease: &v1::Lease) -> Applied {
         let node = NodeId(lease.node);
         let entry = self.node(node).ok_or(ControlRefusal::NodeUnknown)?;
-        let is_writer = entry.role == Role::Writer;
-        let is_new =
-            is_writer || lease.enforced_majority || lease.is_static || lease.synced_epoch > 0;
-        if self.feature_level() < if is_new { OUTAGE_LEVEL } else { LEASE_LEVEL } {
-            return Err(ControlRefusal::Malformed);
-        }
         if !(entry.epoch..=self.epoch).contains(&lease.epoch) {
             return Err(ControlRefusal::RosterChanged);
         }

@@ -7,10 +7,8 @@ use std::sync::Arc;
 
 use wire::v1::{self, ControlRefusal};
 
-use super::{Applied, ControlState, OUTAGE_LEVEL, Role, RosterEntry, done};
+use super::{Applied, ControlState, Role, RosterEntry, done};
 
-/// The feature level from which the control plane holds a profile.
-pub const PROFILE_LEVEL: u32 = 3;
 /// The feature level from which the leader gives a cluster without a profile one.
 const ADOPTION_LEVEL: u32 = 6;
 
@@ -38,14 +36,8 @@ impl ControlState {
         if self.profile.is_some() { done() } else { self.set_profile(Some(profile)) }
     }
 
-    /// Whether every member's release knows these terms.
-    pub fn supports_profile(&self, profile: Option<&v1::Profile>) -> bool {
-        let is_new = profile.is_some_and(|it| it.deadline_for_all || it.static_ms > 0);
-        self.feature_level() >= if is_new { OUTAGE_LEVEL } else { PROFILE_LEVEL }
-    }
-
     pub(super) fn set_profile(&mut self, profile: Option<&v1::Profile>) -> Applied {
-        if !self.supports_profile(profile) || profile.is_some_and(|it| it.lease_ms == 0) {
+        if profile.is_some_and(|it| it.lease_ms == 0) {
             return Err(ControlRefusal::Malformed);
         }
         // Heartbeats carry the epoch, and so show which members have the change.

@@ -11,7 +11,7 @@ use std::sync::Arc;
 use crdt::NodeId;
 use wire::v1::{self, ControlRefusal};
 
-use super::{Applied, ControlState, OUTAGE_LEVEL, done};
+use super::{Applied, ControlState, done};
 
 /// An address, at most, in bytes.
 pub const ADDRESS_BYTES_MAX: usize = 255;
@@ -154,12 +154,9 @@ impl ControlState {
     }
 
     fn raise_feature_level(&mut self) {
-        let least = self.present().map(|entry| entry.feature_level).min();
-        if least >= Some(OUTAGE_LEVEL) {
-            let removed: Vec<_> = self.removed_in_upgrade().map(|entry| entry.node).collect();
-            self.departing.extend(removed);
-        }
-        self.feature_level = self.feature_level().max(least.unwrap_or_default());
+        let least = self.present().map(|entry| entry.feature_level).min().unwrap_or_default();
+        self.list_removed_in_upgrade(least);
+        self.feature_level = self.feature_level().max(least);
     }
 
     /// Adds an entry that [`Self::new_entry`] made of the state as it is.
@@ -192,7 +189,7 @@ impl ControlState {
             return Err(ControlRefusal::RosterChanged);
         }
         self.change(node, |entry| entry.state = state)?;
-        if changes_writers && self.feature_level() >= OUTAGE_LEVEL {
+        if changes_writers && self.has_writers_epoch() {
             self.writers_epoch = self.epoch;
         }
         done()

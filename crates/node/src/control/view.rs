@@ -15,9 +15,6 @@ use wire::v1;
 
 use super::{ControlDecodeError, ControlState, Role, RosterEntry, barrier, name};
 
-/// The feature level from which read replicas are outside Raft and outside the barriers.
-pub const FLEET_LEVEL: u32 = 5;
-
 /// The source of all views of one control state.
 #[derive(Debug)]
 pub struct Views {
@@ -82,11 +79,6 @@ impl Views {
 }
 
 impl ControlState {
-    /// Whether read replicas are outside Raft and outside the barriers.
-    pub fn has_fleet(&self) -> bool {
-        self.feature_level() >= FLEET_LEVEL
-    }
-
     /// Whether this is a replica's own view, without the other replicas.
     pub fn omits_replicas(&self) -> bool {
         self.viewer.is_some()
@@ -103,11 +95,11 @@ impl ControlState {
     }
 
     /// Sets the shared epoch after a command. `before` has the earlier epoch and shared epoch.
-    pub(super) fn note_epoch(&mut self, (epoch, shared): (u64, u64), had_fleet: bool) {
-        if self.has_fleet() && self.epoch != epoch {
+    pub(super) fn note_epoch(&mut self, (epoch, shared): (u64, u64), had_shared: bool) {
+        if self.has_shared_epoch() && self.epoch != epoch {
             let is_it = |it: &RosterEntry| (it.role, it.epoch) == (Role::Replica, self.epoch);
             let is_private =
-                had_fleet && self.epoch - 1 == epoch && self.roster.values().any(is_it);
+                had_shared && self.epoch - 1 == epoch && self.roster.values().any(is_it);
             self.shared_epoch = if is_private { shared } else { self.epoch };
         }
     }

@@ -6,19 +6,15 @@
 use replication::Witnesses;
 use wire::v1;
 
-use crate::{
-    Node, NodeState, Role,
-    control::lease::{LEASE_LEVEL, limit_ms},
-};
+use crate::{Node, NodeState, Role, control::lease::limit_ms};
 
 impl Node {
-    /// Whether this replica needs a lease, and Raft could record it but has none yet.
+    /// Whether this replica needs a lease, and Raft has recorded none yet.
     /// A promise that an emergency withdrew does not count, because Raft may have no quorum.
     pub fn is_lease_unrecorded(&self) -> bool {
         self.role == Role::Replica
             && self.freshness.emergency_until.ms() == 0
             && self.wanted_lease_ms() > 0
-            && self.control.feature_level() >= LEASE_LEVEL
             && self.control.lease(self.me).promised_ms == 0
     }
 
@@ -37,12 +33,13 @@ impl Node {
         let own = self.control.node(self.me)?;
         // Under a deadline for all, a joining node gets its terms with its activation.
         let is_early = own.state == NodeState::Joining && self.wants_majority();
-        if self.fence.is_some() || self.control.feature_level() < LEASE_LEVEL || is_early {
+        if self.fence.is_some() || is_early {
             return None;
         }
         let (node, epoch) = (self.me.0, self.control.epoch());
         let recorded = v1::Lease { node, epoch, ..self.control.lease(self.me) };
-        let mut next = self.next_terms(recorded, own.epoch);
+        let keeps_terms = self.control.check_floor().is_err();
+        let mut next = if keeps_terms { recorded } else { self.next_terms(recorded, own.epoch) };
         let writers_epoch = self.control.writers_epoch();
         if (own.role, own.state) == (Role::Writer, NodeState::Active)
             && self.control.has_majority_leases()

@@ -282,7 +282,8 @@ async fn ask(
     let target = Target {
         address: address.to_owned(),
         trust: Trust::CaHash(ca_hash.to_owned()),
-        name: writer_proof::admitter(&message.token),
+        // A replica that answered could list itself as a writer, and then get any signing key.
+        name: ServerName::AnyWriter,
         identity: None,
     };
     let channel =

@@ -216,7 +216,7 @@ pub(crate) async fn first_success<T, E>(
     }
 }
 
-/// Why there is no answer. A node of an older version says nothing of a question that it lacks.
+/// Why there is no answer. A status can lack a message.
 pub(super) fn reason(status: &Status) -> String {
     let message = status.message();
     if message.is_empty() { status.code().to_string() } else { message.to_owned() }

@@ -33,7 +33,7 @@ use crate::runtime::random;
 pub const CERTIFICATE_REQUEST_BYTES_MAX: usize = 4096;
 
 /// The lifetime of a CA, and of node certificates while a member's release cannot renew them.
-pub(crate) const LONG_LIFETIME_SECS: u64 = 20 * YEAR_SECS;
+const LONG_LIFETIME_SECS: u64 = 20 * YEAR_SECS;
 const YEAR_SECS: u64 = 366 * 86_400;
 /// Certificates are good from a day before they are made: the nodes' clocks may differ.
 pub(crate) const BACKDATED_SECS: u64 = 86_400;

@@ -423,7 +423,6 @@ mod tests {
         let request = Request { api: "aws", op: "GetUser", code: "ok" };
         metrics.answered(request, std::time::Duration::from_millis(1));
         let (peer, outcome) = (Peer { peer: 2 }, Outcome { result: "allow" });
-        metrics.signals.unreachable.get_or_create(&peer).set(1);
         metrics.signals.lagging.get_or_create(&peer).set(1);
         metrics.signals.set_disk("data", 1, 2);
         metrics.signals.stalled.get_or_create(&StalledPart { part: "disk" }).set(0);

@@ -62,7 +62,7 @@ fn openings(call: &Call) -> Arc<[Opening]> {
 }
 
 /// [`who_can`], with the ways of the page's other principals.
-pub(crate) async fn who_can_paths(
+pub(crate) async fn who_can_with_paths(
     call: &Call,
     question: &WhoCan,
     token: &str,

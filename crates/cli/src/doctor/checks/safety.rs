@@ -207,9 +207,7 @@ fn of_writers<'a>(
     let (mut check, missing) = (Check::new(name), list(survey.members.keys().filter(is_missing)));
     if !missing.is_empty() {
         let detail = format!("not checked on node {missing}");
-        let is_old = survey.reported().any(|(node, _)| is_missing(&&node));
-        let action = if is_old { "upgrade the node" } else { "see the `members` check" };
-        check.add(Level::Warning, None, detail, action);
+        check.add(Level::Warning, None, detail, "see the `members` check");
     }
     (check, reports)
 }

@@ -11,7 +11,7 @@
 use std::{sync::Arc, time::Duration};
 
 use model::Timestamp;
-use node::control::{ADDRESS_BYTES_MAX, CERTIFICATES_LEVEL, REGION_BYTES_MAX, TokenHash};
+use node::control::{ADDRESS_BYTES_MAX, REGION_BYTES_MAX, TokenHash};
 use rpc::v1::join_server::{Join, JoinServer};
 use tokio::sync::{Semaphore, SemaphorePermit, watch};
 use tonic::{Request, Response, Status};
@@ -104,11 +104,7 @@ impl Joins {
         let added = control::propose(&self.guard.cluster.control, Command::AddNode(add)).await;
         let added = added.map_err(|error| add_status(&error))?;
         let added = added.ok_or_else(|| Status::internal("the cluster gave the node no number"))?;
-        let lifetime_s = if state.feature_level() >= CERTIFICATES_LEVEL {
-            self.guard.cluster.certificate_lifetime_s
-        } else {
-            pki::LONG_LIFETIME_SECS
-        };
+        let lifetime_s = self.guard.cluster.certificate_lifetime_s;
         let terms = pki::Terms { role, lifetime_s };
         let certificate = authority.issue(&certificate_request, added.node, cluster_id, now, terms);
         let certificate = certificate.map_err(|error| Status::internal(error.to_string()))?;
@@ -135,11 +131,7 @@ impl Joins {
         request: &v1::JoinRequest,
         role: node::Role,
     ) -> Result<(), Status> {
-        let level = self.guard.cluster.control.watch().borrow().0.feature_level();
-        // The control plane refuses a node that is too old to send a proof, with that reason.
-        let is_needed = role == node::Role::Writer
-            && request.bootstrap_proof.is_empty()
-            && level.min(request.feature_level) >= writer_proof::FEATURE_LEVEL;
+        let is_needed = role == node::Role::Writer && request.bootstrap_proof.is_empty();
         if is_needed && !self.kek.as_ref().is_some_and(|keks| writer_proof::is_valid(request, keks))
         {
             return Err(Status::permission_denied(
@@ -158,6 +150,7 @@ impl Joins {
         }
         self.discovery.as_ref().ok_or_else(not_configured)?.verify_join(request)?;
         let cluster = &self.guard.cluster;
+        cluster.rules().0.check_floor().map_err(|cause| Status::unavailable(cause.to_string()))?;
         if !cluster.serves().map_err(status)? {
             return Err(Status::unavailable("this seed is not serving yet"));
         }

@@ -28,8 +28,6 @@ use crate::{
 
 /// The most access keys in one call.
 pub(crate) const BATCH_MAX: usize = 256;
-/// From this level on, every writer serves `DeriveDayKeys`.
-const FEATURE_LEVEL: u32 = 2;
 /// The interval at which a replica checks whether the granted days have advanced.
 const POLL_EVERY: Duration = Duration::from_secs(600);
 const RETRY_AFTER: Duration = Duration::from_secs(1);
@@ -172,7 +170,7 @@ impl Fetcher<'_> {
     /// Requests the granted days, then follows the key feed for one polling interval.
     async fn follow(&mut self) -> Result<(), FetchError> {
         let core = &self.cluster.core;
-        core.until(|node| node.serves() && node.control().feature_level() >= FEATURE_LEVEL).await?;
+        core.until(node::Node::serves).await?;
         let (days, scopes, _) = self.ask_writers(Vec::new(), 0).await?;
         if scopes != self.scopes {
             self.store.write().clear();

@@ -2,25 +2,13 @@
 //! proof, a replica that saw a writer's token could join as a writer and forge transactions.
 
 use ring::hmac;
-use rpc::client::ServerName;
 use wire::v1::JoinRequest;
 
 use crate::crypto::kek::Keks;
 
-/// From this level on, every node that can join sends the proof.
-pub(crate) const FEATURE_LEVEL: u32 = 2;
-
-/// Begins the secret of a token from this level on, when writers' certificates show their role. It
-/// is no hex digit, so no older token has it.
+/// Begins the secret of a token. A joining node of release 0.5.0 demands a writer's certificate
+/// only for such a token.
 pub(crate) const TOKEN_MARK: &str = "w";
-
-/// Returns the name that the admitting node must prove. A replica that answered a join could list
-/// itself as a writer, and then get any signing key from the new node.
-pub(super) fn admitter(token: &str) -> ServerName {
-    let secret = token.rsplit('-').next().unwrap_or_default();
-    let has_roles = token.is_empty() || secret.starts_with(TOKEN_MARK);
-    if has_roles { ServerName::AnyWriter } else { ServerName::AnyNode }
-}
 
 /// Adds one proof for each KEK, because a new node cannot know which one the cluster uses.
 pub(super) fn add(request: &mut JoinRequest, keks: &Keks) {

@@ -69,8 +69,6 @@ pub(crate) enum CaError {
     NoState,
     #[error("this node cannot open the cluster's certificate authority")]
     Unreadable,
-    #[error("upgrade every node before you rotate the CA")]
-    FeatureLevel,
     #[error("{0}")]
     Crypto(String),
 }

@@ -8,7 +8,7 @@ use std::{
     time::Duration,
 };
 
-use node::{Input, Node, NodeState, Role, RosterEntry, control::CERTIFICATES_LEVEL};
+use node::{Input, Node, NodeState, Role, RosterEntry};
 use rpc::{
     client::{Target, Trust, connect},
     node_tls::{Credentials, certificates},
@@ -146,7 +146,7 @@ impl Renewer {
         }
         validity.percent_left(now) <= RENEW_AT_PERCENT
             || !is_from_newest_ca
-            || (!validity.is_short_lived() && rules.0.feature_level() >= CERTIFICATES_LEVEL)
+            || (!validity.is_short_lived() && rules.0.check_floor().is_ok())
     }
 
     async fn renew(&self) -> Result<(), Error> {

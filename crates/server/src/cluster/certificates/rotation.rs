@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use node::{ControlState, control::CERTIFICATES_LEVEL};
+use node::ControlState;
 use rpc::{tls::certificate_hash, v1::renewal_client::RenewalClient};
 use tokio::{task::JoinSet, time::timeout};
 use wire::v1;
@@ -27,9 +27,6 @@ pub(crate) fn command(
     kek: &Keks,
     delay_ms: u64,
 ) -> Result<v1::RotateCa, CaError> {
-    if state.feature_level() < CERTIFICATES_LEVEL {
-        return Err(CaError::FeatureLevel);
-    }
     let (cluster_id, now) = (state.cluster_id(), clock::wall());
     let successor = super::authority(state, kek)?.successor(cluster_id, now);
     let (ca, cross_certificate) = successor.map_err(|error| CaError::Crypto(error.to_string()))?;

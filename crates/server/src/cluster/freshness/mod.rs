@@ -23,6 +23,7 @@ enum Service {
     Static,
     LastState,
     Refusing(Stale),
+    BelowFloor(node::BelowFloor),
 }
 
 /// Logs each time that the node stops or resumes answering checks.
@@ -45,6 +46,7 @@ pub(crate) async fn log_changes(cluster: Arc<Cluster>) {
             Service::LastState => {
                 tracing::warn!("this static replica answers checks from its last state");
             }
+            Service::BelowFloor(why) => tracing::warn!(%why, "this node refuses all clients"),
             Service::Refusing(why) => {
                 let unconnected_writers = core.peek(unconnected_writers).unwrap_or_default();
                 tracing::warn!(%why, ?unconnected_writers, "this node refuses checks");
@@ -60,6 +62,9 @@ fn unconnected_writers(node: &Node) -> Vec<u32> {
 
 /// Returns `None` in the states that have log lines of their own.
 fn service(node: &Node, now: Timestamp) -> Option<Service> {
+    if let Err(cause) = node.control().check_floor() {
+        return Some(Service::BelowFloor(cause));
+    }
     match node.check_freshness(now) {
         _ if !node.serves() || node.emergency_left_ms(now) > 0 => None,
         Err(Stale::CatchingUp) => None,

@@ -2,7 +2,7 @@
 //!
 //! [`ControlPlane`] starts Raft on the node's store, takes commands wherever the leader is, and
 //! shows the newest state. Raft's configuration follows the roster in that state by itself
-//! (`members`). From feature level 5, a read replica runs no Raft (`follower`).
+//! (`members`). A read replica runs no Raft (`follower`).
 //!
 //! **Invariants.** A command that was answered is committed: a majority of the voters has it on
 //! disk. openraft's types do not leave this module, its messages come and go only over mutual TLS

@@ -37,7 +37,6 @@ use wire::v1::RaftMessage;
 use super::{
     codec::{self, CodecError},
     in_flight::{InFlight, Span},
-    replicas,
     types::{RaftId, RaftNode, TypeConfig},
 };
 
@@ -135,8 +134,8 @@ pub(crate) enum SnapshotAnswer {
 enum CallError {
     #[error("no answer in time")]
     Timeout,
-    #[error("a read replica may not send this reply")]
-    Untrusted,
+    #[error("a read replica takes no part in Raft")]
+    Replica,
     #[error(transparent)]
     Connect(#[from] ConnectError),
     #[error(transparent)]
@@ -158,6 +157,10 @@ impl Peer {
         let (network, target) = (self.network.clone(), self.target);
         let address = (network.addresses)(target).unwrap_or_else(|| self.fallback.clone());
         async move {
+            // INVARIANT: openraft trusts every reply, so no replica may give one.
+            if (network.is_replica)(target) {
+                return Err(CallError::Replica);
+            }
             let request = Request::new(RaftMessage { payload: codec::encode(&question)? });
             let mut client = network.client(target, address)?;
             let answer = async {
@@ -189,7 +192,7 @@ impl Peer {
                 target: self.target,
                 timeout: limit,
             }),
-            CallError::Untrusted
+            CallError::Replica
             | CallError::Connect(_)
             | CallError::Status(_)
             | CallError::Codec(_)
@@ -205,13 +208,7 @@ impl RaftNetwork<TypeConfig> for Peer {
         option: RPCOption,
     ) -> Result<AppendEntriesResponse<RaftId>, RPCError<RaftId, RaftNode, RaftError<RaftId>>> {
         let (action, limit) = (RPCTypes::AppendEntries, option.hard_ttl());
-        let (previous, is_replica) = (rpc.prev_log_id, (self.network.is_replica)(self.target));
         let (span, call) = (Span::of(&rpc), self.call(action, rpc, limit));
-        let call = async move {
-            let reply = call.await?;
-            let is_accepted = !is_replica || replicas::accepts_append(previous, &reply);
-            is_accepted.then_some(reply).ok_or(CallError::Untrusted)
-        };
         let answer = self.appends.reply(span, call).await;
         answer.map_err(|error| self.failed(&error, action, limit))
     }
@@ -222,12 +219,7 @@ impl RaftNetwork<TypeConfig> for Peer {
         option: RPCOption,
     ) -> Result<InstallSnapshotResponse<RaftId>, Failed<InstallSnapshotError>> {
         let (action, limit) = (RPCTypes::InstallSnapshot, option.hard_ttl());
-        let (vote, offset) = (rpc.vote, rpc.offset);
-        let answer = self.call(action, rpc, limit).await.and_then(|reply| {
-            let is_accepted = !(self.network.is_replica)(self.target)
-                || replicas::accepts_snapshot(vote, offset, &reply);
-            is_accepted.then_some(reply).ok_or(CallError::Untrusted)
-        });
+        let answer = self.call(action, rpc, limit).await;
         match answer.map_err(|error| self.failed(&error, action, limit))? {
             SnapshotAnswer::Taken(response) => Ok(response),
             SnapshotAnswer::Mismatch(mismatch) => {

@@ -234,6 +234,23 @@ async fn a_follower_with_an_older_copy_of_its_directory_does_not_end_its_leader(
     }
 }
 
+/// The configuration in the data of an earlier release lists the replicas.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_leader_sends_nothing_to_a_replica_in_its_configuration() {
+    let cluster = Cluster::new(3);
+    let first = cluster.form(1).await.remove(0);
+    let (replica, writer) = (cluster.start(2).await, cluster.start(3).await);
+    first.join(&replica, v1::Role::Replica).await;
+    first.until(|metrics| metrics.learners == [2]).await;
+    first.join(&writer, v1::Role::Writer).await;
+    assert_eq!(first.plane.propose(&create_account(10), LIMIT).await, done());
+    writer.until_accounts(&[10]).await;
+    assert_eq!(replica.plane.metrics().last_index, 0);
+    for node in [replica, writer, first] {
+        node.kill().await;
+    }
+}
+
 fn copy_files(from: &Path, to: &Path) {
     std::fs::create_dir(to).unwrap();
     for entry in std::fs::read_dir(from).unwrap().map(Result::unwrap) {

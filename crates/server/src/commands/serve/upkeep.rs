@@ -46,7 +46,6 @@ pub(super) fn spawn(
     spawn("addresses", addresses::watch(cluster.clone(), config.bootstrap.seeds.clone()).boxed());
     spawn("obstacles", obstacles::log(cluster.clone()).boxed());
     spawn("KEK source", signals::watch_kek(cluster.clone()).boxed());
-    spawn("replica probes", signals::probe_replicas(cluster.clone()).boxed());
     let guard = Arc::new(Guard::new(cluster.clone(), audit.clone(), Arc::default()));
     spawn("ended grants", grants::removal::run(guard.clone()).boxed());
     spawn("expired deletions", undelete::retention::run(guard.clone()).boxed());

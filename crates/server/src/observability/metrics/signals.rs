@@ -32,7 +32,6 @@ pub(crate) struct Signals {
     pub(crate) removed_writers: Count,
     pub(crate) emergency: Count,
     pub(crate) last_state: Count,
-    pub(crate) unreachable: Family<Peer, Count>,
     pub(crate) writers_heard: Count,
     pub(crate) replicas: Count,
     pub(crate) replicas_connected: Count,
@@ -73,7 +72,6 @@ impl Signals {
         let help = "The time for which the node serves without a deadline";
         add(r, "emergency_remaining_seconds", help, &self.emergency);
         add(r, "serving_last_state", "1: a static replica has no writer", &self.last_state);
-        add(r, "replica_unreachable", "1: the leader cannot connect", &self.unreachable);
         add(r, "replicas", "Read replicas in the membership", &self.replicas);
         add(r, "replicas_connected", "Read replicas with a stream", &self.replicas_connected);
         add(r, "replication_lagging", "1: joining, silent, behind or different", &self.lagging);

@@ -44,7 +44,7 @@ pub(crate) async fn who_can(
     let (context, page) = (pairs(context), page(max_items, marker)?);
     let question = WhoCan { action, resource, context, absent_keys: Vec::new(), page };
     let ((listing, ends), paths, in_part, gaps, consistency_token) = if with_paths {
-        let (listing, paths, token) = access::who_can_paths(&call, &question, &token).await?;
+        let (listing, paths, token) = access::who_can_with_paths(&call, &question, &token).await?;
         (listing, paths.found, paths.in_part, Some(gaps(paths.gaps)), token)
     } else {
         let (listing, token) = access::who_can(&call, &question, &token).await?;

@@ -120,7 +120,7 @@ impl From<CaError> for Error {
         match error {
             CaError::Request(_) => Self::invalid(error),
             CaError::NotAMember => Self::denied(error),
-            CaError::Fenced | CaError::FeatureLevel => Self::precondition(error),
+            CaError::Fenced => Self::precondition(error),
             CaError::NoState => Self::unavailable(error),
             CaError::Unreadable | CaError::Crypto(_) => Self::internal(error),
         }

@@ -70,7 +70,6 @@ pub(super) async fn ask_all(
                 entry.clock_offset_ms = ahead_ms.max(sent_ms.saturating_sub(controls.wall_ms));
                 entry.controls = Some(controls);
             }
-            Ok(Err(Code::Unimplemented)) => entry.error = "the node runs an older release".into(),
             failed @ (Ok(Err(_)) | Err(_)) => {
                 entry.error = format!("no answer at {}", member.grpc_address);
                 // A member that does not know this writer yet refuses it.

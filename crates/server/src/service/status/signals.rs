@@ -1,10 +1,10 @@
 //! Finds the faults that no call would show, for the metrics and for `writ doctor`.
 
-use std::{collections::BTreeSet, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
 use crdt::NodeId;
-use futures_util::{StreamExt as _, future::join_all, stream};
-use node::{Node, NodeState, NodeStatus, Role, RosterEntry};
+use futures_util::future::join_all;
+use node::{Node, NodeState, NodeStatus, Role};
 use tokio::time::{sleep, timeout};
 use wire::v1;
 
@@ -15,7 +15,6 @@ use crate::{
     },
     crypto::kek::{Keks, Source},
     engine::handle::Stopping,
-    observability::metrics::Peer,
     runtime::clock,
     service::call::detached,
 };
@@ -28,11 +27,6 @@ const RUN_KEK_COMMAND_EVERY: Duration = Duration::from_secs(600);
 /// `kek_command` gets 10 seconds, and `writ doctor` waits for 15.
 const KEK_WITHIN: Duration = Duration::from_secs(11);
 const ARCHIVE_WITHIN: Duration = Duration::from_secs(2);
-/// The interval for replicas that are joining, or that failed their last probe.
-const PROBE_EVERY: Duration = Duration::from_secs(3);
-/// The number of such rounds after which the leader probes every replica.
-const ROUNDS: u32 = 20;
-const PROBES_MAX: usize = 16;
 
 /// Sets the gauges that need no I/O.
 pub(crate) fn refresh_gauges(cluster: &Cluster) {
@@ -63,34 +57,6 @@ pub(crate) async fn watch_kek(cluster: Arc<Cluster>) {
     loop {
         sleep(every).await;
         kek_error(&cluster, keks).await;
-    }
-}
-
-/// Connects to the replicas' advertised addresses while this node leads and they are Raft learners.
-/// Replicas open their own replication streams, so those show nothing about this direction.
-pub(crate) async fn probe_replicas(cluster: Arc<Cluster>) {
-    let (gauge, mut failed) = (&cluster.core.metrics().signals.unreachable, BTreeSet::new());
-    for round in (1..=ROUNDS).cycle() {
-        sleep(PROBE_EVERY).await;
-        let leads =
-            cluster.control.leader() == Some(cluster.local.node) && !cluster.rules().0.has_fleet();
-        let mut probes = Vec::new();
-        for entry in cluster.rules().0.present().filter(|it| leads && it.role == Role::Replica) {
-            if round == ROUNDS
-                || entry.state == NodeState::Joining
-                || failed.contains(&entry.node.0)
-            {
-                probes.push(probe(cluster.clone(), entry.clone()));
-            }
-        }
-        let results: Vec<_> = stream::iter(probes).buffer_unordered(PROBES_MAX).collect().await;
-        let before = std::mem::replace(&mut failed, results.into_iter().flatten().collect());
-        for &peer in before.difference(&failed) {
-            gauge.remove(&Peer { peer });
-        }
-        for &peer in &failed {
-            gauge.get_or_create(&Peer { peer }).set(1);
-        }
     }
 }
 
@@ -130,13 +96,6 @@ pub(super) async fn archived_only(cluster: &Cluster) -> Result<Vec<v1::NodeFault
         })
     };
     Ok(join_all(silent.iter().map(|it| look(it.entry.node))).await.into_iter().flatten().collect())
-}
-
-/// Returns the replica's id if it accepts no connection.
-async fn probe(cluster: Arc<Cluster>, replica: RosterEntry) -> Option<u32> {
-    let target = cluster.target(replica.node, replica.grpc_address);
-    let connected = timeout(cluster.control.call_timeout(), rpc::client::connect(&target)).await;
-    (!matches!(connected, Ok(Ok(_)))).then_some(replica.node.0)
 }
 
 async fn kek_error(cluster: &Cluster, keks: &Keks) -> Option<String> {
