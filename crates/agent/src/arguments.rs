@@ -45,15 +45,10 @@ pub struct Arguments {
     /// `container-token` in the state directory.
     #[arg(long, env = "WRIT_AGENT_CONTAINER_TOKEN_FILE", value_name = "FILE")]
     pub(crate) container_token_file: Option<PathBuf>,
-    /// The lifetime of credentials, from 15m to 12h. The default is 6h. The role's maximum session
-    /// duration caps it.
-    #[arg(long = "for", value_name = "DURATION", value_parser = parse_lifetime)]
-    #[arg(allow_hyphen_values = true)]
-    pub(crate) lifetime_secs: Option<u32>,
-    /// An older form of --for, which overrides it.
-    #[arg(long, env = "WRIT_AGENT_DURATION_S", value_name = "SECONDS", default_value = "21600")]
-    #[arg(value_parser = value_parser!(u32).range(900..=43_200))]
-    pub(crate) duration_s: u32,
+    /// The lifetime of credentials, from 15m to 12h. The role's maximum session duration caps it.
+    #[arg(long = "for", env = "WRIT_AGENT_FOR", value_name = "DURATION", default_value = "6h")]
+    #[arg(value_parser = parse_lifetime, allow_hyphen_values = true)]
+    pub(crate) lifetime_secs: u32,
     /// The longest time between refreshes. Half of the credentials' lifetime caps it.
     #[arg(long, env = "WRIT_AGENT_REFRESH_EVERY_S", value_name = "SECONDS", default_value = "900")]
     #[arg(value_parser = value_parser!(u32).range(1..))]

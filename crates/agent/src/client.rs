@@ -63,7 +63,7 @@ impl Client {
         Ok(Self {
             http,
             endpoints: arguments.endpoint.clone(),
-            duration_secs: arguments.lifetime_secs.unwrap_or(arguments.duration_s),
+            duration_secs: arguments.lifetime_secs,
         })
     }
 

@@ -32,7 +32,6 @@ pub enum Format {
     /// Human-readable text.
     Table,
     /// Machine-readable JSON.
-    #[value(alias = "json-object")]
     Json,
 }
 

@@ -4,8 +4,6 @@
 //!
 //! **Must not know:** what a node does with it.
 
-use std::time::Duration;
-
 pub(crate) use cli_common::admin::{Caller, caller};
 use rpc::json::to_value;
 use rpc::v1::{
@@ -37,9 +35,9 @@ pub(crate) async fn token(
     environment: &Environment,
     output: &mut Output<'_>,
 ) -> Result<Exit, Error> {
-    let (role, valid, format, admin) = match command {
-        arguments::Token::Create { role, lifetime_secs, valid, output, admin } => {
-            (role, lifetime_secs.map_or(valid, Duration::from_secs), output, admin)
+    let (role, lifetime_secs, format, admin) = match command {
+        arguments::Token::Create { role, lifetime_secs, output, admin } => {
+            (role, lifetime_secs, output, admin)
         }
         arguments::Token::List { output: format, admin } => {
             return join_token::list(format, &admin, environment, output).await;
@@ -55,7 +53,7 @@ pub(crate) async fn token(
         arguments::Role::Writer => v1::Role::Writer,
         arguments::Role::Replica => v1::Role::Replica,
     };
-    let valid_ms = u64::try_from(valid.as_millis()).unwrap_or(u64::MAX);
+    let valid_ms = lifetime_secs.saturating_mul(1000);
     let message = v1::CreateJoinTokenRequest { role: role.into(), valid_ms };
     let reply = client(&admin, environment, None).await?.create_join_token(request(message)).await;
     let reply = reply.map_err(Error::Refused)?.into_inner();

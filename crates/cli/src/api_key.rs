@@ -9,13 +9,11 @@ use clap::Subcommand;
 use model::{Timestamp, UniqueId};
 use rpc::json::to_value;
 use rpc::v1::api_keys_client::ApiKeysClient;
-use serde_json::{Value, json};
 use tonic::{Code, Status};
 use wire::v1;
 
 use crate::{
     Common, Environment, Error, Exit, Output, arguments, duration,
-    list_format::ListFormat,
     options::Format,
     session::{Connection, Prefer, Session, request},
     table, wait,
@@ -33,12 +31,9 @@ pub enum Command {
         /// The IAM user that the key authenticates.
         #[arg(long, value_name = "NAME")]
         user: String,
-        /// An older form of --for, in days.
-        #[arg(long, value_name = "DAYS", value_parser = clap::value_parser!(u32).range(1..=36_600))]
-        valid_days: Option<u32>,
         /// Let the key expire after this time, such as 30m, 12h or 7d. By default it does not
         /// expire.
-        #[arg(long = "for", value_name = "DURATION", conflicts_with = "valid_days")]
+        #[arg(long = "for", value_name = "DURATION")]
         #[arg(value_parser = duration::parse_secs, allow_hyphen_values = true)]
         valid_seconds: Option<u64>,
         /// Let the key also call operations, such as grants and off-boarding, as far as its user's
@@ -59,7 +54,7 @@ pub enum Command {
         user: Option<String>,
         /// The output format.
         #[arg(short, long, default_value = "table")]
-        output: ListFormat,
+        output: Format,
         /// Connection options.
         #[command(flatten)]
         common: Common,
@@ -91,8 +86,9 @@ pub(crate) async fn run(
         session.connect_any(common, Prefer::Writers).await.map(ApiKeysClient::new)
     };
     match command {
-        Command::Create { user, valid_days, valid_seconds, operations, output: format, common } => {
-            let message = v1::CreateApiKeyRequest { user, valid_days, valid_seconds, operations };
+        Command::Create { user, valid_seconds, operations, output: format, common } => {
+            let message =
+                v1::CreateApiKeyRequest { user, valid_days: None, valid_seconds, operations };
             let reply = connect(&common).await?.create_api_key(request(message)).await;
             let reply = reply.map_err(Error::Refused)?.into_inner();
             output.show(format, format!("{}\n", reply.secret), || to_value(&reply))?;
@@ -101,12 +97,8 @@ pub(crate) async fn run(
         }
         Command::List { user, output: format, common } => {
             let keys = list(&mut connect(&common).await?, user).await?;
-            output.result(&match format {
-                ListFormat::Table => to_table(keys),
-                ListFormat::Json => format!("{:#}\n", keys.iter().map(to_json).collect::<Value>()),
-                ListFormat::JsonObject => {
-                    format!("{:#}\n", to_value(&v1::ListApiKeysReply { keys, marker: None }))
-                }
+            output.show(format, to_table(keys.clone()), || {
+                to_value(&v1::ListApiKeysReply { keys, marker: None })
             })?;
             Ok(Exit::Ok)
         }
@@ -234,14 +226,6 @@ fn to_table(keys: Vec<v1::ApiKey>) -> String {
         rows.push([id, user, status, time(created_ms), expires_ms.map_or("never".into(), time)]);
     }
     table::render(&rows)
-}
-
-fn to_json(key: &v1::ApiKey) -> Value {
-    let v1::ApiKey { id, user, status, created_ms, expires_ms, operations } = key;
-    json!({
-        "id": id, "user": user, "status": status, "created": time(*created_ms),
-        "expires": expires_ms.map(time), "operations": operations,
-    })
 }
 
 fn time(ms: u64) -> String {

@@ -9,7 +9,7 @@ use std::{path::PathBuf, time::Duration};
 use clap::{Args, Subcommand, ValueEnum, builder::NonEmptyStringValueParser};
 use model::{AccountId, Constraint};
 
-use crate::{Admin, Common, duration, list_format::ListFormat, options::Format};
+use crate::{Admin, Common, duration, options::Format};
 
 /// `writ status` and `writ doctor`.
 #[derive(Clone, Debug, Args)]
@@ -201,7 +201,6 @@ pub enum TestFormat {
     /// Human-readable text.
     Table,
     /// Machine-readable JSON.
-    #[value(alias = "json-object")]
     Json,
     /// JUnit XML.
     Junit,
@@ -235,7 +234,7 @@ pub enum Conflicts {
     List {
         /// The output format.
         #[arg(short, long, default_value = "table")]
-        output: ListFormat,
+        output: Format,
         /// Connection options.
         #[command(flatten)]
         common: Common,
@@ -340,14 +339,10 @@ pub enum Token {
         /// The role of the joining node.
         #[arg(long, default_value = "writer")]
         role: Role,
-        /// The time until an unused token expires, such as 10m or 2d. The default is 1h, and the
-        /// node caps it at 7d.
-        #[arg(long = "for", value_name = "DURATION", conflicts_with = "valid")]
+        /// The time until an unused token expires, such as 10m or 2d. The node caps it at 7d.
+        #[arg(long = "for", value_name = "DURATION", default_value = "1h")]
         #[arg(value_parser = duration::parse_secs, allow_hyphen_values = true)]
-        lifetime_secs: Option<u64>,
-        /// An older form of --for.
-        #[arg(long, default_value = "1h", value_parser = duration::parse)]
-        valid: Duration,
+        lifetime_secs: u64,
         /// The output format.
         #[arg(short, long, default_value = "table")]
         output: Format,
@@ -361,7 +356,7 @@ pub enum Token {
     List {
         /// The output format.
         #[arg(short, long, default_value = "table")]
-        output: ListFormat,
+        output: Format,
         /// Connection and authentication options.
         #[command(flatten)]
         admin: Admin,

@@ -9,14 +9,14 @@ use std::time::Duration;
 use clap::{Subcommand, ValueEnum, builder::PossibleValuesParser};
 use rpc::json::to_value;
 use rpc::v1::compliance_client::ComplianceClient;
-use serde_json::{Value, json};
+use serde_json::json;
 use tonic::Request;
 use wire::v1;
 
 use self::report::Report;
 use crate::{
     Common, Environment, Error, Exit, Output, api_key,
-    list_format::ListFormat,
+    options::Format,
     session::{Connection, Prefer, Session, request},
     table,
 };
@@ -52,7 +52,7 @@ pub enum Command {
         dry_run: bool,
         /// The output format.
         #[arg(short, long, default_value = "table")]
-        output: ListFormat,
+        output: Format,
         /// Connection options.
         #[command(flatten)]
         common: Common,
@@ -65,7 +65,6 @@ pub enum ReportFormat {
     /// Human-readable text.
     Table,
     /// Machine-readable JSON.
-    #[value(alias = "json-object")]
     Json,
     /// A self-contained web page.
     Html,
@@ -101,13 +100,7 @@ pub(crate) async fn run(
             let reply = connect(&session, &common).await?.apply_compliance_preset(message).await;
             let reply = reply.map_err(Error::Refused)?.into_inner();
             let v1::ApplyCompliancePresetReply { changes, consistency_token: token } = &reply;
-            output.result(&match format {
-                ListFormat::Table => to_table(changes),
-                ListFormat::Json => {
-                    format!("{:#}\n", changes.iter().map(to_json).collect::<Value>())
-                }
-                ListFormat::JsonObject => format!("{:#}\n", to_value(&reply)),
-            })?;
+            output.show(format, to_table(changes), || to_value(&reply))?;
             let mut exit = Exit::Ok;
             if !token.is_empty() {
                 exit = api_key::propagate(token.clone(), common, environment, output).await?;
@@ -137,16 +130,4 @@ fn to_table(changes: &[v1::PresetChange]) -> String {
         rows.extend(lines.map(|line| ["", "", "", line].map(str::to_owned)));
     }
     table::render(&rows)
-}
-
-fn to_json(
-    v1::PresetChange { action, resource, detail, status, reason }: &v1::PresetChange,
-) -> Value {
-    json!({
-        "status": status,
-        "action": action,
-        "resource": resource,
-        "detail": detail,
-        "reason": (!reason.is_empty()).then_some(reason),
-    })
 }

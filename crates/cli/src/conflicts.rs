@@ -22,7 +22,6 @@ use crate::{
     access::compare,
     arguments::Conflicts,
     exit::{Error, is_unavailable},
-    list_format::ListFormat,
     options::Format,
     session::{Connection, Prefer, Session, request},
     table::plain,
@@ -41,11 +40,7 @@ pub(crate) async fn run(
     match command {
         Conflicts::List { output: format, common } => {
             let reply = list(client(&common, Prefer::Writers, environment).await?).await?;
-            output.result(&match format {
-                ListFormat::Json => json(&reply.conflicts),
-                ListFormat::JsonObject => format!("{:#}\n", to_value(&reply)),
-                ListFormat::Table => plain(&table(&reply.conflicts)),
-            })?;
+            output.show(format, plain(&table(&reply.conflicts)), || to_value(&reply))?;
         }
         Conflicts::Show { id, output: format, common } => {
             let connection =
@@ -246,11 +241,6 @@ fn details(conflict: &Conflict) -> String {
     text
 }
 
-fn json(conflicts: &[Conflict]) -> String {
-    let conflicts: Vec<serde_json::Value> = conflicts.iter().map(value).collect();
-    format!("{:#}\n", serde_json::Value::from(conflicts))
-}
-
 fn value(conflict: &Conflict) -> serde_json::Value {
     let Conflict { id, kind, noun, name, arn, unique_id, field, sides, withheld, ways_out, .. } =
         conflict;
@@ -350,8 +340,8 @@ ways out:
 
     #[test]
     fn json_tells_as_much() {
-        let parsed: serde_json::Value = serde_json::from_str(&json(&[conflict()])).unwrap();
-        assert_eq!(parsed[0]["sides"][1]["document"], "{\n}");
-        assert_eq!(parsed[0]["ways_out"][0]["choice"], "2");
+        let parsed = value(&conflict());
+        assert_eq!(parsed["sides"][1]["document"], "{\n}");
+        assert_eq!(parsed["ways_out"][0]["choice"], "2");
     }
 }

@@ -14,9 +14,7 @@ use wire::v1::{
 use crate::{
     Common, Environment, Error, Exit, Output,
     api_key::propagate,
-    duration,
-    list_format::ListFormat,
-    names,
+    duration, names,
     options::Format,
     session::{Connection, Prefer, Session, request},
     table,
@@ -41,7 +39,7 @@ enum Command {
     List {
         /// The output format.
         #[arg(short, long, default_value = "table")]
-        output: ListFormat,
+        output: Format,
         #[command(flatten)]
         common: Common,
     },
@@ -203,14 +201,10 @@ fn sentence(v1::TimedGrant { holder, access, ends_ms, status, .. }: &v1::TimedGr
     format!("granted {access} to {holder} until {}\n", Timestamp::from_ms(*ends_ms))
 }
 
-fn render(grants: Vec<v1::TimedGrant>, format: ListFormat) -> String {
-    match format {
-        ListFormat::Table => to_table(grants),
-        ListFormat::Json => format!("{:#}\n", grants.iter().map(to_json).collect::<Value>()),
-        ListFormat::JsonObject => {
-            format!("{:#}\n", to_value(&v1::ListGrantsReply { grants, marker: None }))
-        }
-    }
+fn render(grants: Vec<v1::TimedGrant>, format: Format) -> String {
+    format.render(to_table(grants.clone()), || {
+        to_value(&v1::ListGrantsReply { grants, marker: None })
+    })
 }
 
 fn to_table(grants: Vec<v1::TimedGrant>) -> String {

@@ -3,20 +3,16 @@
 //! **Invariants.** `register` prints only the enrolment token, or the JSON that holds it, on
 //! standard output.
 
-use std::time::Duration;
-
 use clap::Subcommand;
 use model::Timestamp;
 use rpc::json::to_value;
 use rpc::v1::instances_client::InstancesClient;
-use serde_json::{Value, json};
 use wire::v1;
 
 use crate::{
     Common, Environment, Error, Exit, Output,
     api_key::propagate,
     duration,
-    list_format::ListFormat,
     options::Format,
     session::{Connection, Prefer, Session, request},
     table,
@@ -33,14 +29,10 @@ pub enum Command {
         /// The instance profile whose role the machine gets.
         #[arg(long, value_name = "PROFILE")]
         instance_profile: String,
-        /// The time until an unused token expires, such as 30m or 7d. The default is 24h, and the
-        /// maximum is 30d.
-        #[arg(long = "for", value_name = "DURATION", conflicts_with = "valid_for")]
+        /// The time until an unused token expires, such as 30m or 7d. The maximum is 30d.
+        #[arg(long = "for", value_name = "DURATION", default_value = "24h")]
         #[arg(value_parser = duration::parse_secs, allow_hyphen_values = true)]
-        lifetime_secs: Option<u64>,
-        /// An older form of --for.
-        #[arg(long, value_name = "DURATION", default_value = "24h", value_parser = duration::parse)]
-        valid_for: Duration,
+        lifetime_secs: u64,
         /// The output format.
         #[arg(short, long, default_value = "table")]
         output: Format,
@@ -52,7 +44,7 @@ pub enum Command {
     List {
         /// The output format.
         #[arg(short, long, default_value = "table")]
-        output: ListFormat,
+        output: Format,
         /// Connection options.
         #[command(flatten)]
         common: Common,
@@ -82,16 +74,8 @@ pub(crate) async fn run(
     let session = Session::new(environment)?;
     let mut client = InstancesClient::new(session.connect_any(common, Prefer::Writers).await?);
     match command {
-        Command::Register {
-            name,
-            instance_profile,
-            lifetime_secs,
-            valid_for,
-            output: format,
-            common: _,
-        } => {
-            let valid = lifetime_secs.map(|secs| secs.try_into().unwrap_or(u32::MAX));
-            let token_valid_s = valid.or(Some(duration::to_ms(valid_for).div_ceil(1000)));
+        Command::Register { name, instance_profile, lifetime_secs, output: format, common: _ } => {
+            let token_valid_s = Some(lifetime_secs.try_into().unwrap_or(u32::MAX));
             let message = v1::RegisterInstanceRequest { name, instance_profile, token_valid_s };
             let reply = client.register_instance(request(message)).await.map_err(Error::Refused)?;
             let reply = reply.into_inner();
@@ -100,13 +84,8 @@ pub(crate) async fn run(
         }
         Command::List { output: format, common: _ } => {
             let instances = list(&mut client).await?;
-            let values: Vec<Value> = instances.iter().map(to_json).collect();
-            output.result(&match format {
-                ListFormat::Table => to_table(&values),
-                ListFormat::Json => format!("{:#}\n", Value::Array(values)),
-                ListFormat::JsonObject => {
-                    format!("{:#}\n", to_value(&v1::ListInstancesReply { instances, marker: None }))
-                }
+            output.show(format, to_table(&instances), || {
+                to_value(&v1::ListInstancesReply { instances, marker: None })
             })?;
             Ok(Exit::Ok)
         }
@@ -132,25 +111,13 @@ async fn list(client: &mut InstancesClient<Connection>) -> Result<Vec<v1::Instan
     }
 }
 
-fn to_json(instance: &v1::Instance) -> Value {
-    json!({
-        "id": instance.id,
-        "name": instance.name,
-        "arn": instance.arn,
-        "status": instance.status,
-        "profile": instance.instance_profile,
-        "role": instance.role,
-        "key_fingerprint": instance.key_fingerprint,
-        "created": Timestamp::from_ms(instance.created_ms).to_string(),
-    })
-}
-
-fn to_table(instances: &[Value]) -> String {
-    let columns = ["name", "id", "status", "profile", "role", "created"];
-    let row = |instance: &Value| {
-        columns.map(|column| instance[column].as_str().unwrap_or("-").to_owned())
-    };
-    let mut rows = vec![columns.map(str::to_uppercase)];
-    rows.extend(instances.iter().map(row));
+fn to_table(instances: &[v1::Instance]) -> String {
+    let mut rows = vec![["NAME", "ID", "STATUS", "PROFILE", "ROLE", "CREATED"].map(str::to_owned)];
+    for instance in instances {
+        let v1::Instance { name, id, status, instance_profile, role, created_ms, .. } =
+            instance.clone();
+        let [profile, role] = [instance_profile, role].map(|it| it.unwrap_or_else(|| "-".into()));
+        rows.push([name, id, status, profile, role, Timestamp::from_ms(created_ms).to_string()]);
+    }
     table::render(&rows)
 }

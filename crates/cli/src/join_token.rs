@@ -6,17 +6,16 @@ use data_encoding::HEXLOWER;
 use model::Timestamp;
 use rpc::json::to_value;
 use rpc::v1::offboarding_client::OffboardingClient;
-use serde_json::{Value, json};
+use serde_json::json;
 use sha2::{Digest as _, Sha256};
 use wire::v1;
 
 use crate::{
-    Admin, Environment, Error, Exit, Output, admin, list_format::ListFormat, options::Format,
-    session::request, table,
+    Admin, Environment, Error, Exit, Output, admin, options::Format, session::request, table,
 };
 
 pub(crate) async fn list(
-    format: ListFormat,
+    format: Format,
     admin: &Admin,
     environment: &Environment,
     output: &mut Output<'_>,
@@ -24,12 +23,7 @@ pub(crate) async fn list(
     let mut client = OffboardingClient::new(admin::caller(admin, environment, None).await?);
     let reply = client.list_join_tokens(request(v1::ListJoinTokensRequest {})).await;
     let reply = reply.map_err(Error::Refused)?.into_inner();
-    let tokens: Vec<Value> = reply.tokens.iter().map(to_json).collect();
-    output.result(&match format {
-        ListFormat::Table => to_table(&tokens),
-        ListFormat::Json => format!("{:#}\n", Value::Array(tokens)),
-        ListFormat::JsonObject => format!("{:#}\n", to_value(&reply)),
-    })?;
+    output.show(format, to_table(&reply.tokens), || to_value(&reply))?;
     Ok(Exit::Ok)
 }
 
@@ -67,20 +61,16 @@ fn parse_id(text: &str) -> Result<String, Error> {
     ))
 }
 
-fn to_json(token: &v1::JoinTokenSummary) -> Value {
-    json!({
-        "id": token.id,
-        "role": token.role().as_str_name().trim_start_matches("ROLE_").to_lowercase(),
-        "status": if token.withheld { "withheld" } else { "valid" },
-        "expires": Timestamp::from_ms(token.expires_ms).to_string(),
-        "issuer": token.issuer,
-    })
-}
-
-fn to_table(tokens: &[Value]) -> String {
-    let columns = ["id", "role", "status", "expires", "issuer"];
-    let row = |token: &Value| columns.map(|it| token[it].as_str().unwrap_or("-").to_owned());
-    let mut rows = vec![columns.map(str::to_uppercase)];
-    rows.extend(tokens.iter().map(row));
+fn to_table(tokens: &[v1::JoinTokenSummary]) -> String {
+    let mut rows = vec![["ID", "ROLE", "STATUS", "EXPIRES", "ISSUER"].map(str::to_owned)];
+    rows.extend(tokens.iter().map(|token| {
+        [
+            token.id.clone(),
+            token.role().as_str_name().trim_start_matches("ROLE_").to_lowercase(),
+            if token.withheld { "withheld" } else { "valid" }.to_owned(),
+            Timestamp::from_ms(token.expires_ms).to_string(),
+            token.issuer.clone().unwrap_or_else(|| "-".to_owned()),
+        ]
+    }));
     table::render(&rows)
 }

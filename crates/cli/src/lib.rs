@@ -32,7 +32,6 @@ mod import;
 mod instance;
 mod join_token;
 mod keys;
-mod list_format;
 mod login;
 mod lookup;
 mod names;

@@ -5,14 +5,13 @@ use std::path::PathBuf;
 use clap::Subcommand;
 use rpc::json::to_value;
 use rpc::v1::service_catalog_client::ServiceCatalogClient;
-use serde_json::{Value, json};
+use serde_json::Value;
 use wire::v1;
 
 use crate::{
     Common, Environment, Error, Exit, Output,
     api_key::propagate,
     catalog,
-    list_format::ListFormat,
     options::Format,
     session::{Prefer, Session, request},
     table,
@@ -37,7 +36,7 @@ pub enum Command {
     List {
         /// The output format.
         #[arg(short, long, default_value = "table")]
-        output: ListFormat,
+        output: Format,
         /// Connection options.
         #[command(flatten)]
         common: Common,
@@ -104,26 +103,15 @@ pub(crate) async fn run(
     propagate(reply.consistency_token, common, environment, output).await
 }
 
-fn render(reply: &v1::ListServicesReply, format: ListFormat) -> String {
+fn render(reply: &v1::ListServicesReply, format: Format) -> String {
     let mut rows =
         vec![["SERVICE", "ACTIONS", "RESOURCE TYPES", "CONDITION KEYS"].map(str::to_owned)];
-    let mut objects = Vec::new();
     for v1::ServiceSummary { name, actions, resource_types, condition_keys } in
         reply.services.clone()
     {
-        objects.push(json!({
-            "name": name,
-            "actions": actions,
-            "resource_types": resource_types,
-            "condition_keys": condition_keys,
-        }));
         let counts = [actions, resource_types, condition_keys].map(|count| count.to_string());
         let [actions, resource_types, condition_keys] = counts;
         rows.push([name, actions, resource_types, condition_keys]);
     }
-    match format {
-        ListFormat::Table => table::render(&rows),
-        ListFormat::Json => format!("{:#}\n", Value::Array(objects)),
-        ListFormat::JsonObject => format!("{:#}\n", to_value(reply)),
-    }
+    format.render(table::render(&rows), || to_value(reply))
 }

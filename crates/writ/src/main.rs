@@ -1,6 +1,7 @@
 //! The binary `writ`: a node, a development cluster, and the operator's commands.
 
 mod help;
+mod removed;
 mod server_exit;
 #[cfg(test)]
 mod tests;
@@ -155,7 +156,8 @@ fn main() -> ExitCode {
     if std::env::args_os().nth(1).is_some_and(|command| command == "agent" || command == "server") {
         agent::use_small_pages();
     }
-    let matches = help::grouped(Arguments::command()).get_matches();
+    let matches = help::grouped(Arguments::command()).try_get_matches();
+    let matches = matches.unwrap_or_else(|error| removed::explain(error).exit());
     let Arguments { command } =
         Arguments::from_arg_matches(&matches).unwrap_or_else(|it| it.exit());
     let mut builder = if matches!(command, Command::Agent(_)) {
@@ -318,6 +320,9 @@ async fn serve(flags: Flags, supervision: Supervision) -> ExitCode {
 }
 
 async fn agent(arguments: agent::Arguments) -> ExitCode {
+    if let Some(error) = removed::agent_variable() {
+        return fail_with(2, error);
+    }
     let log = Log { format: LogFormat::Human, filter: "info".to_owned() };
     if let Err(error) = telemetry::install(&log, &Otlp::default()) {
         return fail(&error.to_string());

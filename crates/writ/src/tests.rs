@@ -41,7 +41,6 @@ const CLI: &str = "\
 | Subject | Rule |
 |---|---|
 | Output | Results go to standard output, and progress and errors to standard error. `-o json` prints one object with snake_case keys, and keeps the exit status. `watch` and `conflicts watch` print one object a line. Commands that print a file or run until stopped have no `-o`. |
-| Arrays | `-o json` prints a bare array for `compliance apply`, and for the `list` of `api-key`, `conflicts`, `context`, `grant`, `instance`, `service` and `token`. `-o json-object` gives them the object, with the fields of the node's reply. For every other command it equals `-o json`. |
 | Durations | Whole numbers with the units `ms`, `s`, `m`, `h` and `d`, such as `90s`, `1h30m` or `7d`. A lifetime is given with `--for`, in whole seconds. |
 | Times | RFC 3339 with its offset, such as `2026-03-01T11:00:00.5+02:00`; a date, which means its start in UTC; a duration before now; or `now`. |
 | Names | A name can replace the ARN of a user, group, role or managed policy of your account, or of an AWS managed policy. A name that fits several is an error that lists them; `user/NAME` and `role/NAME` choose a principal. A principal's name requires `iam:GetUser` and `iam:GetRole`, and a policy's `iam:ListPolicies`. An ARN requires none of them. |

@@ -85,7 +85,8 @@ async fn status(run: &Run<'_>, via: Host, kind: &str) -> Result<Value> {
 /// on the keys that leavers created. A race over a key's status is another kind, and stays open.
 async fn remove_contested_keys(run: &Run<'_>, via: Host) -> Result<()> {
     let listed = run.cluster.operate(via, &["conflicts", "list", "-o", "json"]).await?;
-    let conflicts: Vec<Value> = serde_json::from_str(&listed)?;
+    let listed: Value = serde_json::from_str(&listed)?;
+    let conflicts = listed["conflicts"].as_array().context("the list lacks `conflicts`")?;
     for conflict in conflicts.iter().filter(|conflict| conflict["kind"] == "access_key") {
         let id = conflict["id"].as_str().context("a conflict has no id")?;
         run.cluster.operate(via, &["conflicts", "resolve", id, "--remove"]).await?;

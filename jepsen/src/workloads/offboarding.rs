@@ -212,7 +212,7 @@ impl Actor<'_> {
 
     async fn join_token(&self, key: &AccessKey) -> Result<Credential<String>, Failure> {
         self.obtain("join-token", async || {
-            let arguments = ["token", "create", "--role=replica", "--valid=168h"];
+            let arguments = ["token", "create", "--role=replica", "--for=168h"];
             let create = self.run.cluster.operate_as(Some(key), self.host, &arguments);
             let printed = tokio::time::timeout(TOKEN_WITHIN, create).await;
             let printed = printed.map_err(Failure::indeterminate)?;

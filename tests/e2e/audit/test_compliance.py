@@ -35,7 +35,7 @@ def findings(account, *flags):
 def apply(account, caller, *flags, code=0):
     done = account.writ(caller, "apply", "-o", "json", *flags)
     assert done.returncode == code, done.stdout + done.stderr
-    return {(it["status"], it["action"], name(it)) for it in json.loads(done.stdout)}
+    return {(it["status"], it["action"], name(it)) for it in json.loads(done.stdout)["changes"]}
 
 
 def password_policy(account):

@@ -161,7 +161,7 @@ def test_a_conflict_shows_the_access_that_it_withholds(account):
         text = policy(allow(action))
         cluster.iam(node).put_user_policy(UserName="paula", PolicyName="p", PolicyDocument=text)
     heal(cluster)
-    (conflict,) = json.loads(cluster.writ("conflicts", "list", "-o", "json").stdout)
+    (conflict,) = json.loads(cluster.writ("conflicts", "list", "-o", "json").stdout)["conflicts"]
     shown = cluster.writ("conflicts", "show", conflict["id"]).stdout
     assert f"--keep 2:\n  {user}: sqs:SendMessage on *: deny (implicit) -> allow\n" in shown
     assert f"--remove:\n  {user}: s3:GetObject on *: allow -> deny (implicit)\n" in shown

@@ -31,8 +31,8 @@ def test_create_list_and_revoke(cluster):
 
     [listed] = json.loads(
         cluster.writ("api-key", "list", "--user", "a+b@example", "-o", "json").stdout
-    )
-    assert (listed["id"], listed["status"], listed["expires"]) == (key_id, "Active", None)
+    )["keys"]
+    assert (listed["id"], listed["status"], listed.get("expires_ms")) == (key_id, "Active", None)
     assert key_id in cluster.writ("api-key", "list").stdout
 
     assert cluster.writ("api-key", "revoke", key_id).stdout == f"revoked {key_id}\n"
@@ -75,9 +75,10 @@ def test_policies_limit_a_key_and_its_creation(cluster):
 
 def test_a_key_can_have_an_expiry(cluster):
     create_user(cluster, "brief")
-    cluster.writ("api-key", "create", "--user", "brief", "--valid-days", "1")
-    [listed] = json.loads(cluster.writ("api-key", "list", "--user", "brief", "-o", "json").stdout)
-    assert listed["expires"] > listed["created"]
+    cluster.writ("api-key", "create", "--user", "brief", "--for", "1d")
+    done = cluster.writ("api-key", "list", "--user", "brief", "-o", "json")
+    [listed] = json.loads(done.stdout)["keys"]
+    assert listed["expires_ms"] - listed["created_ms"] == 86_400_000
 
 
 @pytest.mark.parametrize(
@@ -85,7 +86,7 @@ def test_a_key_can_have_an_expiry(cluster):
     [
         ("create --user missing", "missing cannot be found"),
         ("create --user a&b", "userName"),
-        ("create --user a --valid-days 0", "1..=36600"),
+        ("create --user a --for 0d", "at least 1s"),
         ("revoke nonsense", "expected an API key"),
         ("revoke ACCAAAAAAAAAAAAAAAAAA --user a", "must begin with APIK"),
     ],

@@ -7,6 +7,7 @@ import pytest
 from support.calls import allow
 from support.check_clients import make_user
 from support.cluster import free_base_port
+from support.restored import fails
 from support.statements import policy, trusts
 
 USAGE, DENIED, UNAVAILABLE = 2, 4, 7
@@ -96,11 +97,31 @@ def test_compare_takes_a_policys_name(cluster, arns, flags):
     assert (by_name.returncode, by_name.stdout) == (0, by_arn.stdout), by_name.stderr
 
 
-def test_for_sets_the_lifetime_of_a_join_token_and_excludes_the_older_flag(cluster):
+def test_for_sets_the_lifetime_of_a_join_token(cluster):
     assert cluster.writ("token", "create", "--for", "1d12h").returncode == 0
-    [token] = json.loads(cluster.writ("token", "list", "-o", "json-object").stdout)["tokens"]
+    [token] = json.loads(cluster.writ("token", "list", "-o", "json").stdout)["tokens"]
     assert token["expires_ms"] / 1000 == pytest.approx(time.time() + 36 * 3600, abs=120)
-    assert cluster.writ("token", "create", "--for", "1h", "--valid", "2h").returncode == USAGE
+
+
+@pytest.mark.parametrize(
+    ("arguments", "step"),
+    [
+        ("token create --valid=2h", "`--valid` was removed: use `--for`"),
+        ("instance register a --valid-for 2h", "`--valid-for` was removed: use `--for`"),
+        ("api-key create --user a --valid-days 2", "`--valid-days` was removed: use `--for`"),
+        ("agent --duration-s 900", "`--duration-s` was removed: use `--for`"),
+        ("token list -o json-object", "`json-object` was removed: use `-o json`"),
+        ("status --output=json-object", "`json-object` was removed: use `-o json`"),
+    ],
+)
+def test_a_removed_flag_or_value_names_its_upgrade_step(cluster, arguments, step):
+    fails(cluster.writ(*arguments.split()), step, USAGE)
+
+
+def test_the_agent_refuses_its_removed_variable(cluster, tmp_path):
+    flags = ("--endpoint", cluster.endpoint(1), "--state-dir", tmp_path)
+    done = cluster.writ("agent", *flags, env={"WRIT_AGENT_DURATION_S": "900"})
+    fails(done, "use `WRIT_AGENT_FOR`", USAGE)
 
 
 @pytest.mark.parametrize("command", ["status", "wait", "doctor", "watch", "token list"])

@@ -35,7 +35,8 @@ def add(cluster, writ, tmp_path):
 
 
 def contexts(writ) -> dict:
-    return {item["name"]: item for item in json.loads(writ("context", "list", "-o", "json"))}
+    listed = json.loads(writ("context", "list", "-o", "json"))["contexts"]
+    return {item["name"]: item for item in listed}
 
 
 def test_members_are_discovered_only_with_credentials(cluster, writ, add):

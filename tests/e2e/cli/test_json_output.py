@@ -32,8 +32,8 @@ class Commands:
     def __init__(self, cluster):
         self.cluster, self.ran = cluster, set()
 
-    def __call__(self, name, *arguments, status=0, output="json", env=None):
-        done = self.cluster.writ(*name.split(), *arguments, "-o", output, env=env)
+    def __call__(self, name, *arguments, status=0, env=None):
+        done = self.cluster.writ(*name.split(), *arguments, "-o", "json", env=env)
         assert done.returncode == status, done.stdout + done.stderr
         return self.parse(name, done.stdout)
 
@@ -49,15 +49,6 @@ class Commands:
         return self(
             name, *arguments, status=self.cluster.writ(*name.split(), *arguments).returncode
         )
-
-    def lists(self, name, key, *arguments, env=None):
-        """Runs a command whose released JSON is an array, and returns the object's items."""
-        items = self(name, *arguments, output="json-object", env=env)[key]
-        array = json.loads(
-            self.cluster.writ(*name.split(), *arguments, "-o", "json", env=env).stdout
-        )
-        assert isinstance(array, list) and len(array) == len(items)
-        return items
 
 
 def keys(value):
@@ -106,7 +97,7 @@ def test_contexts(writ, cluster, tmp_path):
     added = writ("context add", "a", "--endpoint", cluster.grpc(1), "--ca-file", ca, env=env)
     assert added["current"] and len(added["endpoints"]) == len(cluster.nodes)
     assert writ("context use", "a", env=env)["name"] == "a"
-    assert writ.lists("context list", "contexts", env=env)[0]["name"] == "a"
+    assert writ("context list", env=env)["contexts"][0]["name"] == "a"
     assert writ("context remove", "a", env=env)["status"] == "removed"
     assert writ("logout", env=env) == {"signed_out_of": None}
 
@@ -131,14 +122,14 @@ def test_questions_about_access(writ):
     assert writ("access accept", finding, "--reason", "known", "--for", "1d")["ids"] == [finding]
     assert writ("access reopen", finding)["token"]
     writ.reads("compliance report")
-    assert writ.lists("compliance apply", "changes", "--dry-run")
+    assert writ("compliance apply", "--dry-run")["changes"]
 
 
 def test_changes_of_identities(writ, cluster, tmp_path):
     subject = ("--user", "dave", "--policy", "reports")
     assert writ("grant", *subject, "--for", "1h")["status"] == "active"
     writ("grant extend", *subject, "--for", "2h")
-    assert writ.lists("grant list", "grants")
+    assert writ("grant list")["grants"]
     assert writ("grant end", *subject)["status"] == "ended"
     cluster.iam(1).create_group(GroupName="brief")
     cluster.iam(1, prefix="~all").delete_group(GroupName="brief")
@@ -146,10 +137,10 @@ def test_changes_of_identities(writ, cluster, tmp_path):
     plan = writ("undelete", "group/brief")["plan"]
     assert writ("undelete", "group/brief", "--apply", plan)["consistency_token"]
     made = writ("api-key create", "--user", "dave", "--for", "1h")
-    assert made["key"] in writ.lists("api-key list", "keys")
+    assert made["key"] in writ("api-key list")["keys"]
     assert writ("api-key revoke", made["secret"])["consistency_token"]
     assert writ("instance register", "web", "--instance-profile", "web-server")["enrolment_token"]
-    assert writ.lists("instance list", "instances")
+    assert writ("instance list")["instances"]
     writ("instance revoke", "web")
     assert writ("user disable", "dave")["propagated"]
     assert writ("user enable", "dave")["propagated"]
@@ -159,7 +150,7 @@ def test_changes_of_identities(writ, cluster, tmp_path):
     one = writ("service delete", "shop")["consistency_token"]
     other = writ("service put", file)["consistency_token"]
     assert writ("token compare", one, other)["order"] == "ORDER_BEFORE"
-    assert writ.lists("service list", "services")[0]["name"] == "shop"
+    assert writ("service list")["services"][0]["name"] == "shop"
     file.write_text(cluster.writ("export").stdout)
     assert writ.reads("import", file, "--dry-run")["entities"]
     assert writ.reads("diff", file)["entities"] == []
@@ -187,7 +178,7 @@ def test_requests_and_sign_ins(writ, cluster):
 
 
 def test_conflicts(writ, cluster):
-    [conflict] = writ.lists("conflicts list", "conflicts")
+    [conflict] = writ("conflicts list")["conflicts"]
     assert writ("conflicts show", conflict["id"])["sides"]
     [cause] = writ("conflicts causes")["causes"]
     assert writ("conflicts keep", cause["id"], "--side", "1")["preview"]["items"]
@@ -230,7 +221,7 @@ def test_operation_of_the_cluster(writ, cluster):
     assert writ.reads("doctor")["findings"]
     assert writ("health", "--address", f"127.0.0.1:{cluster.base_port + 2}")["ready"]
     token = writ("token create", "--for", "2d")["token"]
-    assert len(writ.lists("token list", "tokens")) == 1
+    assert len(writ("token list")["tokens"]) == 1
     assert writ("token revoke", token)["status"] == "revoked"
     assert writ("profile set", "--lease=6s") == writ("profile show") | {"pending": []}
     assert writ("secret", kek_of(cluster), "--append")["key_id"]

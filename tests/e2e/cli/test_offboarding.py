@@ -146,15 +146,15 @@ def test_disable_reports_each_missing_permission(cluster, iam):
 def test_a_revoked_join_token_leaves_the_list(cluster, iam):
     tokens = [
         succeeds(writ(cluster, "token", "create", "--role=replica", valid)).strip()
-        for valid in ("--valid=1h", "--valid=2h")
+        for valid in ("--for=1h", "--for=2h")
     ]
 
     def listed():
-        return writ_json(cluster, "token", "list")
+        return writ_json(cluster, "token", "list")["tokens"]
 
     eventually(lambda: len(listed()) >= len(tokens), START_SECONDS, "both tokens")
     first, second = listed()[-2:]
-    assert (first["role"], first["status"]) == ("replica", "valid")
+    assert (first["role"], first["withheld"]) == ("ROLE_REPLICA", False)
     assert first["id"] in succeeds(writ(cluster, "token", "list"))
 
     plain = make_user(iam, "plain")[1]
@@ -171,12 +171,13 @@ def test_the_token_list_shows_the_issuer_and_its_revocation(cluster, iam):
     arn, key = make_user(iam, "operator", EVERYTHING)
     succeeds(writ(cluster, "token", "create", key=key))
 
-    def statuses():
-        return [it["status"] for it in writ_json(cluster, "token", "list") if it["issuer"] == arn]
+    def withheld():
+        tokens = writ_json(cluster, "token", "list")["tokens"]
+        return [it["withheld"] for it in tokens if it.get("issuer") == arn]
 
-    assert eventually(statuses, START_SECONDS, "the token") == ["valid"]
+    assert eventually(withheld, START_SECONDS, "the token") == [False]
     succeeds(writ(cluster, "user", "disable", "operator"))
-    assert statuses() == ["withheld"]
+    assert withheld() == [True]
 
 
 def test_revoke_sessions_waits_for_every_node_and_spares_later_sessions(cluster, iam, ops):

@@ -105,13 +105,13 @@ def site(cluster, host):
 
 def conflicts(cluster, name):
     cluster.wait()
-    listed = json.loads(succeeds(cluster.writ("conflicts", "list", "-o", "json")))
+    listed = json.loads(succeeds(cluster.writ("conflicts", "list", "-o", "json")))["conflicts"]
     return [one for one in listed if one["name"] == name]
 
 
 def grants(cluster):
     cluster.wait()
-    listed = json.loads(succeeds(cluster.writ("grant", "list", "-o", "json")))
+    listed = json.loads(succeeds(cluster.writ("grant", "list", "-o", "json")))["grants"]
     return {one["holder"].rpartition("/")[2]: one["status"] for one in listed}
 
 

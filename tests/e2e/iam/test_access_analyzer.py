@@ -284,7 +284,7 @@ def test_a_stored_service_feeds_lint_and_the_action_search(cluster, tmp_path):
     fails(service("put", file, node=REPLICA), "read replica")
     assert succeeds(service("put", file)) == "saved service shop\n"
     assert codes(replica, linted.read_text()) == ["INVALID_ACTION"]
-    [listed] = json.loads(succeeds(service("list", "-o", "json", node=REPLICA)))
+    [listed] = json.loads(succeeds(service("list", "-o", "json", node=REPLICA)))["services"]
     assert (listed["name"], listed["actions"]) == ("shop", 3)
 
     file.write_text(succeeds(service("get", "SHOP", node=REPLICA)))

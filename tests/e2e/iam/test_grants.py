@@ -41,7 +41,7 @@ def grant(cluster, *arguments, key=None):
 
 
 def listed(cluster, holder):
-    grants = json.loads(succeeds(grant(cluster, "list", "-o", "json")))
+    grants = json.loads(succeeds(grant(cluster, "list", "-o", "json")))["grants"]
     return [one for one in grants if one["holder"].endswith(f"/{holder}")]
 
 
@@ -212,7 +212,7 @@ def test_cut_off_nodes_enforce_the_end_and_the_leader_removes_the_grant(cluster,
     assert [one["status"] for one in listed(cluster, "dee")] == ["ended"]
     cuts.heal(cluster)
     eventually(lambda: listed(cluster, "dee") == [], 60, "the removal")
-    assert json.loads(succeeds(cluster.writ("conflicts", "list", "-o", "json"))) == []
+    assert json.loads(succeeds(cluster.writ("conflicts", "list", "-o", "json")))["conflicts"] == []
 
     def events():
         records = [one for number in (1, 2, 3) for one in trail.records(cluster, number)]

@@ -115,4 +115,4 @@ def deployer(cluster):
 
 def conflicts(cluster):
     cluster.wait()
-    return json.loads(cluster.writ("conflicts", "list", "-o", "json").stdout)
+    return json.loads(cluster.writ("conflicts", "list", "-o", "json").stdout)["conflicts"]

@@ -67,7 +67,7 @@ def start(cluster, relays, tmp_path):
 
 
 def test_for_sets_the_lifetime_of_the_agents_credentials(cluster, start):
-    flags, env = ("--for", "20m"), {"WRIT_AGENT_DURATION_S": "3600"}
+    flags, env = ("--for", "20m"), {"WRIT_AGENT_FOR": "1h"}
     agent = start("--token", register(cluster, "brief"), *flags, env=env)
     agent.credentials()
     expires = datetime.fromisoformat(agent.get(ROLES + "web").json()["Expiration"])
@@ -195,7 +195,6 @@ def test_registration_needs_pass_role_and_a_role_that_trusts_the_instance(cluste
         ("register db/2 --instance-profile=db", "instanceName"),
         ("register db-2 --instance-profile=none", "cannot be found"),
         ("register db-2 --instance-profile=empty", "has no role"),
-        ("register db-2 --instance-profile=db --valid-for=721h", "2592000"),
         ("register db-2 --instance-profile=db --for=31d", "2592000"),
         ("list", "iam:ListInstances"),
         ("revoke db-1", "iam:RevokeInstance"),
@@ -219,7 +218,7 @@ def test_registration_needs_pass_role_and_a_role_that_trusts_the_instance(cluste
 
 
 def test_a_proof_is_fresh_and_bound_to_its_request(cluster):
-    late, token = register(cluster, "late", "--valid-for", "1s"), register(cluster, "proven")
+    late, token = register(cluster, "late", "--for", "1s"), register(cluster, "proven")
     key = Ed25519PrivateKey.generate()
     assert "InstanceNotEnrolled" in post(cluster, proof(token, key, ASSUME))
     # The second enrolment stands for a retry after a lost reply.
@@ -299,7 +298,7 @@ def test_two_keys_conflict_across_a_partition_and_one_key_does_not(cluster, rela
     assert (statuses(cluster, kept, dropped), statuses(cluster, unharmed)) == ({403}, {200})
     assert listed(cluster)["twin"]["status"] == "Conflict"
 
-    [conflict] = json.loads(succeeds(cluster.writ("conflicts", "list", "-o", "json")))
+    [conflict] = json.loads(succeeds(cluster.writ("conflicts", "list", "-o", "json")))["conflicts"]
     assert (conflict["kind"], conflict["name"]) == ("instance_enrolment", "twin")
     assert [way["choice"] for way in conflict["ways_out"]] == ["1", "2", "remove"]
     assert conflict["sides"][0]["value"] == "key " + twins[0].logs(r"key=(\w+)")[1]
@@ -350,7 +349,7 @@ def test_the_agent_verifies_a_tls_endpoint(servers, tmp_path):
 
 def test_sdks_act_as_the_role_across_rotations_and_node_failures(cluster, start, monkeypatch):
     """Runs last, because it kills the writers."""
-    agent = start("--token", register(cluster, "app"), "--duration-s", "900", nodes=[4, 1, 2])
+    agent = start("--token", register(cluster, "app"), "--for", "15m", nodes=[4, 1, 2])
     first = agent.credentials()
     cluster.wait()
 
@@ -396,7 +395,7 @@ def test_sdks_act_as_the_role_across_rotations_and_node_failures(cluster, start,
 
 def listed(cluster):
     done = cluster.writ("instance", "list", "-o", "json", "--endpoint", cluster.grpc(1))
-    return {instance["name"]: instance for instance in json.loads(succeeds(done))}
+    return {instance["name"]: instance for instance in json.loads(succeeds(done))["instances"]}
 
 
 def user(cluster, name, *statements):

@@ -107,9 +107,8 @@ def test_the_expiry_of_an_unrelated_grant_doubts_no_call(cluster, relays):
         succeeds(cluster.writ("grant", *subject, "--for", f"{seconds}s"))
 
     def outlast():
-        eventually(
-            lambda: succeeds(cluster.writ("grant", "list", "-o", "json")).strip() == "[]", 60
-        )
+        listing = "grant", "list", "-o", "json"
+        eventually(lambda: json.loads(succeeds(cluster.writ(*listing)))["grants"] == [], 60)
 
     before = conflicts(cluster)
     # One of the two nodes is a follower.
@@ -267,4 +266,5 @@ def accepts(call):
 def conflicts(cluster, key=None):
     cluster.wait()
     env = key.environment() if key else None
-    return json.loads(succeeds(cluster.writ("conflicts", "list", "-o", "json", env=env)))
+    done = cluster.writ("conflicts", "list", "-o", "json", env=env)
+    return json.loads(succeeds(done))["conflicts"]

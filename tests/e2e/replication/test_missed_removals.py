@@ -76,7 +76,7 @@ def test_a_strict_call_fails_at_a_cut_off_node(cluster, race):
 def test_repeating_the_removal_ends_its_conflict(cluster, race):
     cluster.iam(2).detach_user_policy(UserName="plain", **ATTACHMENT)
     cluster.wait()
-    listed = json.loads(cluster.writ("conflicts", "list", "-o", "json").stdout)
+    listed = json.loads(cluster.writ("conflicts", "list", "-o", "json").stdout)["conflicts"]
     assert "plain" not in {conflict["name"] for conflict in listed}
 
 

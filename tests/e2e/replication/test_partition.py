@@ -426,7 +426,8 @@ def at(deployment, number, *words) -> list:
 
 
 def conflicts(deployment, number) -> list[dict]:
-    return json.loads(deployment.expect_writ(number, *at(deployment, number, "list", "-o", "json")))
+    printed = deployment.expect_writ(number, *at(deployment, number, "list", "-o", "json"))
+    return json.loads(printed)["conflicts"]
 
 
 def open_conflicts(deployment, number) -> int:

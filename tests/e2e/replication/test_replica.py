@@ -181,7 +181,7 @@ def test_the_replica_refuses_a_write_and_names_a_writer(cluster):
 def test_the_replica_lists_conflicts_and_names_a_writer_that_settles_them(cluster):
     at = ("--endpoint", cluster.grpc(REPLICA))
     listed = cluster.writ("conflicts", "list", "-o", "json", *at)
-    assert (listed.returncode, json.loads(listed.stdout)) == (0, []), listed.stderr
+    assert (listed.returncode, json.loads(listed.stdout)["conflicts"]) == (0, []), listed.stderr
     refused = cluster.writ("conflicts", "resolve", "0" * 20, "--remove", *at)
     assert refused.returncode == 1, refused.stdout
     writers = [cluster.grpc(number) for number in range(1, WRITERS + 1)]

@@ -61,7 +61,8 @@ def decide(node):
 
 def agree(writers, count):
     def tokens(node):
-        return json.loads(node.writ("token", "list", "-o", "json", "--as-node", node.data_dir))
+        printed = node.writ("token", "list", "-o", "json", "--as-node", node.data_dir)
+        return json.loads(printed)["tokens"]
 
     eventually(lambda: all(len(tokens(node)) == count for node in writers), START_SECONDS)
 

@@ -105,7 +105,8 @@ def test_races_between_survivors_widen_no_access_after_rebuild_or_restore(own_cl
         for refused in (loser, key):
             with pytest.raises(ClientError):
                 cluster.sts(1, *refused).get_caller_identity()
-        return succeeds(cluster.writ("conflicts", "list", "-o", "json"))
+        listed = json.loads(succeeds(cluster.writ("conflicts", "list", "-o", "json")))
+        return json.dumps(listed["conflicts"])
 
     with Restored(old, tmp_path / "rebuilt") as new:
         survivors = (old.node(3).data_dir, old.node(1).data_dir)

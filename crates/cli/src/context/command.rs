@@ -9,13 +9,12 @@ use cli_common::context::{
     Context, ContextCredentials, ContextNode, ca_certificates, parse_address,
     store::{Store, failed},
 };
-use serde_json::{Value, json};
+use serde_json::json;
 use wire::v1::{NodeState, Role};
 
 use crate::{
     Common, Credentials, Environment, Exit, Output,
     exit::Error,
-    list_format::ListFormat,
     options::Format,
     session::{self, Prefer, Session},
     table, text_file,
@@ -39,7 +38,7 @@ pub enum Command {
     List {
         /// The output format.
         #[arg(short, long, default_value = "table")]
-        output: ListFormat,
+        output: Format,
     },
     /// Delete a context and the credentials saved in it.
     Remove {
@@ -216,7 +215,7 @@ fn select(name: &str, store: &Store, output: &mut Output<'_>) -> Result<String, 
     Ok(format!("the current context is `{name}`\n"))
 }
 
-fn list(store: &Store, format: ListFormat) -> Result<String, Error> {
+fn list(store: &Store, format: Format) -> Result<String, Error> {
     let current = store.current()?;
     let mut rows = vec![["CURRENT", "NAME", "CREDENTIALS", "ENDPOINTS"].map(str::to_owned)];
     let mut values = Vec::new();
@@ -241,11 +240,7 @@ fn list(store: &Store, format: ListFormat) -> Result<String, Error> {
             error.unwrap_or_else(|| endpoints.join(", ")),
         ]);
     }
-    Ok(match format {
-        ListFormat::Table => table::render(&rows),
-        ListFormat::Json => format!("{:#}\n", Value::Array(values)),
-        ListFormat::JsonObject => format!("{:#}\n", json!({ "contexts": values })),
-    })
+    Ok(format.render(table::render(&rows), || json!({ "contexts": values })))
 }
 
 fn addresses(context: &Context) -> Vec<String> {

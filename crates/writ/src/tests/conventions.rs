@@ -13,32 +13,12 @@ const WITHOUT_FORMAT: [(&str, &str); 11] = [
     ("server", "runs until it is stopped"),
     ("server config", "prints a TOML file"),
     ("agent", "runs until it is stopped"),
-    ("recover", "always prints one JSON object, and its released --output names a file"),
+    ("recover", "always prints one JSON object, and its --output names a file"),
     ("credential-process", "prints the JSON that the AWS tools define"),
     ("service get", "prints a file in the shape of AWS's service reference"),
     ("export", "prints a file in the shape of the AWS CLI's dump"),
     ("man", "writes files and prints nothing"),
     ("completion", "prints a shell script"),
-];
-
-/// The commands whose released `-o json` prints a bare array. No command may join them.
-const RELEASED_ARRAYS: [&str; 8] = [
-    "compliance apply",
-    "context list",
-    "service list",
-    "conflicts list",
-    "instance list",
-    "grant list",
-    "api-key list",
-    "token list",
-];
-
-/// The released flags for a lifetime. No flag may join them.
-const OLDER_LIFETIMES: [&str; 4] = [
-    "agent --duration-s",
-    "instance register --valid-for",
-    "api-key create --valid-days",
-    "token create --valid",
 ];
 
 /// The flags that take no name in place of an ARN, each with the reason.
@@ -55,7 +35,7 @@ fn every_command_with_a_result_takes_the_output_format() {
         };
         assert_eq!(flag.get_long(), Some("output"), "{name}");
         assert_eq!(flag.get_default_values(), ["table"], "{name}");
-        for value in ["table", "json", "json-object"] {
+        for value in ["table", "json"] {
             assert!(accepts(flag, value), "`{name}` refuses -o {value}");
         }
     }
@@ -63,18 +43,7 @@ fn every_command_with_a_result_takes_the_output_format() {
 }
 
 #[test]
-fn only_released_lists_have_a_second_json_format() {
-    let has_second = |(_, command): &(String, Command)| {
-        let values = format_flag(command).map(Arg::get_possible_values).unwrap_or_default();
-        values.iter().any(|value| value.get_name() == "json-object")
-    };
-    let found: Vec<_> = commands().into_iter().filter(has_second).map(|(name, _)| name).collect();
-    assert_eq!(found, RELEASED_ARRAYS);
-}
-
-#[test]
 fn every_lifetime_is_given_with_for() {
-    let mut older = Vec::new();
     for (name, command) in commands_without_settings() {
         let standard = command.get_arguments().find(|flag| flag.get_long() == Some("for"));
         if let Some(flag) = standard {
@@ -83,13 +52,9 @@ fn every_lifetime_is_given_with_for() {
         }
         for long in command.get_arguments().filter_map(Arg::get_long) {
             let words = ["valid", "duration", "lifetime", "expir", "ttl", "until"];
-            if words.iter().any(|word| long.contains(word)) {
-                assert!(standard.is_some(), "`{name}` has --{long} and lacks --for");
-                older.push(format!("{name} --{long}"));
-            }
+            assert!(!words.iter().any(|word| long.contains(word)), "`{name}` has --{long}");
         }
     }
-    assert_eq!(older, OLDER_LIFETIMES);
 }
 
 #[test]

@@ -98,7 +98,7 @@ impl Workloads<'_> {
         let list = async |host: Host| {
             let perform = async |value: &mut Value| {
                 let listed = run.cluster.operate(host, &["conflicts", "list", "-o", "json"]).await;
-                let conflicts: Vec<serde_json::Value> =
+                let ConflictList { conflicts } =
                     serde_json::from_str(&listed.map_err(Failure::indeterminate)?)
                         .map_err(Failure::indeterminate)?;
                 let own = conflicts.iter().filter(|it| it.to_string().contains(STEM));
@@ -183,6 +183,12 @@ async fn set_up_service(
         worker.write(author, Function::Unmake, &old.name, request).await?;
     }
     worker.obtain(&new, &format!("{name}/session"), assume_role(&name)).await.map(drop)
+}
+
+/// The output of `writ conflicts list`.
+#[derive(serde::Deserialize)]
+struct ConflictList {
+    conflicts: Vec<serde_json::Value>,
 }
 
 fn describe(conflict: &serde_json::Value) -> String {
