@@ -20,7 +20,7 @@ DEPLOY = ROOT / "deploy"
 CHART = DEPLOY / "helm/writ"
 VERSION = tomllib.loads((ROOT / "Cargo.toml").read_text())["workspace"]["package"]["version"]
 # The commit of each release that has a chart. The first release has none.
-RELEASES = sorted({it.parent.name for it in ROOT.glob("tests/released/*/*.txt")} - {"22b2128"})
+RELEASES = sorted({it.parent.name for it in ROOT.glob("tests/released/*/*.json")} - {"22b2128"})
 # Replaces a release's version, which can equal `VERSION`. An upgrade would then change no pod.
 RELEASED_VERSION = "0.0.0-released"
 GIT = f"git -c safe.directory='{ROOT}' -C '{ROOT}'"

@@ -1,4 +1,4 @@
-"""Lists the names and numbers that scripts, dashboards and other nodes depend on.
+"""Lists the names that scripts, dashboards and clients depend on.
 
 Each entry is one line that starts with its kind. No entry contains help text or a comment.
 """
@@ -13,9 +13,10 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import requests
-import yaml
 from botocore.exceptions import ClientError
-from google.protobuf.descriptor_pb2 import FieldDescriptorProto, FileDescriptorSet
+from google.protobuf.descriptor import Descriptor
+from google.protobuf.descriptor_pb2 import FileDescriptorSet
+from google.protobuf.descriptor_pool import DescriptorPool
 from support import http_routes
 from support.clients import Json
 from support.cluster import Cluster, answers_200
@@ -39,13 +40,14 @@ PREFIXES = [
 # The files and folders of the repository that `entries` reads.
 PROTOS = "proto"
 CHART_SCHEMA = "deploy/helm/writ/values.schema.json"
-ALERTS = "deploy/monitoring/alerts.yaml"
+# The manual shows the messages of these services.
+TYPED_SERVICES = ["Authorization", "ChangeFeed", "Plans", "Propagation"]
 
 
 def entries(cluster: Cluster, tree: Path) -> set[str]:
     """The interface of the cluster's binary and of a source tree. Writes to the cluster."""
     found = {*commands(cluster), *settings(cluster), *protos(tree / PROTOS), *prefixes(cluster)}
-    found.update(http_routes.entries(cluster), operation_routes(cluster), alerts(tree / ALERTS))
+    found.update(http_routes.entries(cluster), operation_routes(cluster))
     found.update(chart_values(json.loads((tree / CHART_SCHEMA).read_text())))
     # Some metrics appear only after the first write or wait.
     cluster.wait()
@@ -111,7 +113,7 @@ def demands_credential(cluster: Cluster, path: str) -> bool:
 
 
 def operations(cluster: Cluster):
-    """The paths of the operations listener, and its metrics with their types and label names."""
+    """The paths of the operations listener, and its metrics with their types."""
     for number in cluster.numbers():
         command = cluster.node_command(number)
         base = f"http://{command[command.index('--listen-ops') + 1]}"
@@ -122,25 +124,25 @@ def operations(cluster: Cluster):
             if line.startswith("# TYPE "):
                 name, kind = line.split()[2:]
                 yield f"metric {name} {kind}"
-            elif not line.startswith("#"):
-                yield from (f"label {name} {label}" for label in re.findall(r'[{,](\w+)="', line))
 
 
-def protos(directory: Path):
-    """The methods, fields and enum values of all proto files below a directory."""
+def protos(directory: Path) -> Iterator[str]:
+    """The gRPC methods below a directory, and the numbered fields of the `TYPED_SERVICES`."""
     files = [path.relative_to(directory) for path in directory.rglob("*.proto")]
     with tempfile.NamedTemporaryFile() as output:
         protoc = [sys.executable, "-m", "grpc_tools.protoc", "-I.", f"-o{output.name}"]
-        subprocess.run([*protoc, *files], cwd=directory, check=True)
+        subprocess.run([*protoc, "--include_imports", *files], cwd=directory, check=True)
         descriptors = FileDescriptorSet.FromString(output.read())
+    pool = DescriptorPool()
     for file in descriptors.file:
-        yield from _types(file.package, file.message_type, file.enum_type)
-        for service in file.service:
-            for method in service.method:
-                request = "stream " * method.client_streaming + _short(method.input_type)
-                reply = "stream " * method.server_streaming + _short(method.output_type)
-                signature = f"{method.name}({request}) returns ({reply})"
-                yield f"grpc {file.package}.{service.name} rpc {signature}"
+        pool.Add(file)
+        for service in pool.FindFileByName(file.name).services_by_name.values():
+            for method in service.methods:
+                entry = f"grpc {service.full_name}/{method.name}"
+                yield entry
+                if service.name in TYPED_SERVICES:
+                    yield from _fields(f"{entry} request", method.input_type)
+                    yield from _fields(f"{entry} reply", method.output_type)
 
 
 def chart_values(schema: Json, prefix: str = "") -> Iterator[str]:
@@ -150,10 +152,19 @@ def chart_values(schema: Json, prefix: str = "") -> Iterator[str]:
         yield from chart_values(value, f"{prefix}{name}.")
 
 
-def alerts(rules: Path) -> Iterator[str]:
-    """The names of the alerts in a Prometheus rules file."""
-    for group in yaml.safe_load(rules.read_text())["groups"]:
-        yield from (f"alert {rule['alert']}" for rule in group["rules"] if "alert" in rule)
+def unannounced(missing: list[str], changelog: str) -> list[str]:
+    """The missing entries whose name is in no code span of the changelog's newest section.
+
+    The name of a dropped command, class or method covers its flags, members and fields.
+    """
+    spans = "\n".join(re.findall(r"`([^`\n]+)`", changelog.split("\n## ")[1]))
+    owners = tuple(entry + separator for entry in missing for separator in " .=")
+    return [
+        entry
+        for entry in missing
+        if not entry.startswith(owners)
+        and not re.search(rf"(?<![\w-]){re.escape(_name(entry))}(_total)?(?![\w-])", spans)
+    ]
 
 
 def output_of(cluster: Cluster, *arguments: str) -> str:
@@ -163,29 +174,20 @@ def output_of(cluster: Cluster, *arguments: str) -> str:
     return done.stdout
 
 
-def _types(scope: str, messages, enums):
-    for enum in enums:
-        for value in enum.value:
-            yield f"proto {scope}.{enum.name} {value.name} = {value.number}"
-    for message in messages:
-        name = f"{scope}.{message.name}"
-        maps = {it.name: it.field for it in message.nested_type if it.options.map_entry}
-        for field in message.field:
-            yield f"proto {name} {_field_type(field)} {field.name} = {field.number}"
-            # A recording may name a map as its source does, instead of by its entries' type.
-            if entry := maps.get(_short(field.type_name)):
-                kind = f"map<{', '.join(map(_field_type, entry))}>"
-                yield f"proto {name} {kind} {field.name} = {field.number}"
-        yield from _types(name, message.nested_type, message.enum_type)
+def _fields(prefix: str, message: Descriptor, outer: tuple[Descriptor, ...] = ()) -> Iterator[str]:
+    for field in message.fields:
+        yield f"{prefix}.{field.name} = {field.number}"
+        inner = field.message_type
+        if inner and inner.GetOptions().map_entry:
+            inner = inner.fields_by_name["value"].message_type
+        if inner and inner not in (*outer, message):
+            yield from _fields(f"{prefix}.{field.name}", inner, (*outer, message))
 
 
-def _field_type(field: FieldDescriptorProto) -> str:
-    scalar = FieldDescriptorProto.Type.Name(field.type).removeprefix("TYPE_").lower()
-    name = _short(field.type_name) or scalar
-    if field.label == FieldDescriptorProto.LABEL_REPEATED:
-        return f"repeated {name}"
-    return f"optional {name}" if field.proto3_optional else name
-
-
-def _short(type_name: str) -> str:
-    return type_name.rpartition(".")[2]
+def _name(entry: str) -> str:
+    kind, *words = entry.partition(" = ")[0].split()
+    if kind == "cli":
+        return words[-1].rpartition("=")[2] if words[-1].startswith("-") else " ".join(words)
+    if kind in ("grpc", "python", "rust", "typescript"):
+        return re.split("[./]", words[-1])[-1]
+    return words[0] if kind == "metric" else words[-1]

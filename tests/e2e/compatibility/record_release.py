@@ -100,11 +100,13 @@ def record_data(directory: Path, output: Path):
 
 
 def record_interface(commit: str, directory: Path, output: Path):
-    paths = interface.PROTOS, interface.CHART_SCHEMA, interface.ALERTS
+    paths = interface.PROTOS, interface.CHART_SCHEMA
     sources = subprocess.check_output(["git", "archive", commit, *paths], cwd=ROOT)
     with released.running(directory) as cluster:
         subprocess.run(["tar", "-xf", "-"], input=sources, cwd=directory, check=True)
         entries = interface.entries(cluster, directory)
+    for superseded in released.DIRECTORY.glob("*/interface.txt"):
+        superseded.unlink()
     (output / "interface.txt").write_text("\n".join(sorted(entries)) + "\n")
 
 

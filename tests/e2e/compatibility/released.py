@@ -4,28 +4,40 @@ import contextlib
 import copy
 import datetime
 import json
+import os
 import subprocess
 import time
 import tomllib
 from collections.abc import Iterator, Sequence
 from pathlib import Path
+from unittest import mock
 
 import requests
 from interface import output_of
-from support import locks
+from support import locks, programs
+from support.calls import refusal
+from support.client_requests import signing_clock
 from support.cluster import PORT_RANGE, PORTS_PER_CLUSTER, ROOT, Cluster, dev_cluster
 from support.restored import Restored, succeeds
 
 DIRECTORY = ROOT / "tests" / "released"
-RELEASES = sorted(path.parent.name for path in DIRECTORY.glob("*/interface.txt"))
+RELEASES = sorted(path.parent.name for path in DIRECTORY.glob("*/expected.json"))
 # A data directory records the nodes' addresses, so it must start on the same ports every time.
 # These lie below the range that `free_base_port` uses.
 BASE_PORT = 19900
+# These members change as a test uses the data, and as grants end.
+UNSTEADY_MEMBERS = ["AttachmentCount", "PasswordLastUsed", "RoleLastUsed"]
 
 
-def entries(release: str) -> list[str]:
-    """The lines of a release's interface."""
-    return (DIRECTORY / release / "interface.txt").read_text().splitlines()
+def entries() -> list[str]:
+    """The lines of the latest release's interface. No other release has one."""
+    (path,) = DIRECTORY.glob("*/interface.txt")
+    return path.read_text().splitlines()
+
+
+def having(member: str) -> list[str]:
+    """The releases whose `expected.json` has a member."""
+    return [release for release in RELEASES if member in expected(release)]
 
 
 def expected(release: str) -> dict:
@@ -46,6 +58,20 @@ def sources(release: str) -> list[str]:
 
 
 @contextlib.contextmanager
+def clocks_at(seconds: int) -> Iterator[None]:
+    """Shifts the clocks of this process's clients, and of the programs that it starts."""
+    offset = round(seconds - time.time())
+    clock = {
+        "LD_PRELOAD": programs.libfaketime(),
+        "FAKETIME": f"{offset:+}",
+        "FAKETIME_DONT_FAKE_MONOTONIC": "1",
+        "NO_FAKE_STAT": "1",
+    }
+    with mock.patch.dict(os.environ, clock), signing_clock(seconds=offset):
+        yield
+
+
+@contextlib.contextmanager
 def running(
     directory: Path,
     base_port: int = BASE_PORT,
@@ -60,7 +86,7 @@ def running(
 @contextlib.contextmanager
 def upgraded(release: str, directory: Path) -> Iterator[Cluster]:
     """Runs this build on a copy of a release's data directory, with its settings and archive."""
-    _unpack(release, directory)
+    unpack(release, directory)
     base_port = expected(release).get("base_port", BASE_PORT)
     assert base_port + PORTS_PER_CLUSTER <= PORT_RANGE.start, "other tests may use these ports"
     # The CA's path in the settings is relative to the nodes' working directory.
@@ -77,7 +103,7 @@ def restored(release: str, source: str, original: Cluster, directory: Path) -> I
     with Restored(original, directory) as cluster:
         if source == "archive":
             # The original cluster has added objects of this build to its own copy.
-            _unpack(release, directory, "archive")
+            unpack(release, directory, "archive")
             arguments = ["--archive", directory / "archive", "--keep-sessions"]
         else:
             arguments = [DIRECTORY / release / "writ.backup"]
@@ -88,7 +114,7 @@ def restored(release: str, source: str, original: Cluster, directory: Path) -> I
         yield cluster
 
 
-def _unpack(release: str, directory: Path, *members: str) -> None:
+def unpack(release: str, directory: Path, *members: str) -> None:
     command = ["tar", "--no-same-owner", "-xf", DIRECTORY / release / "data.tar.xz", *members]
     subprocess.run(command, cwd=directory, check=True)
 
@@ -104,10 +130,10 @@ def reads(expected: dict) -> list:
     """The recorded reads. The account's details gain each recorded grant that is still active,
     because the releases up to level 5 omitted those."""
     commands = expected.get("moments", {}).get("soon", {}).get("commands", [])
-    grants = [it for words, found in commands if words[:2] == ["grant", "list"] for it in found]
+    grants = [it for call in commands if call[0][:2] == ["grant", "list"] for it in call[1]]
     recorded = copy.deepcopy(expected["reads"])
     users = {it["Arn"]: it for *_, reply in recorded for it in reply.get("UserDetailList", ())}
-    for grant in (it for it in grants if it["ends_ms"] > time.time() * 1000):
+    for grant in (it for it in grants if users and it["ends_ms"] > time.time() * 1000):
         user, arn = users[grant["holder"]], grant["access"]
         name = arn.rpartition("/")[2]
         if ":group/" in arn:
@@ -118,12 +144,10 @@ def reads(expected: dict) -> list:
 
 
 def answer_as_recorded(client, call: str, parameters: dict, recorded: dict) -> dict:
-    """`answer`, without the last use of roles if the recording omits it: a test may use a role."""
-    current = answer(client, call, parameters)
-    if not any("RoleLastUsed" in role for role in recorded.get("RoleDetailList", ())):
-        for role in current.get("RoleDetailList", ()):
-            del role["RoleLastUsed"]
-    return current
+    """`answer`, without each of the `UNSTEADY_MEMBERS` that the whole recording omits."""
+    omitted = {name for name in UNSTEADY_MEMBERS if name not in json.dumps(recorded)}
+    text = json.dumps(answer(client, call, parameters))
+    return json.loads(text, object_hook=lambda it: {key: it[key] for key in it.keys() - omitted})
 
 
 def decision(cluster: Cluster, number: int, principal: str, action: str) -> str:
@@ -144,7 +168,7 @@ def conflicts(cluster: Cluster, number: int) -> list[dict]:
                 [side["node"], side["action"], side["author_arn"]] for side in conflict["sides"]
             ]
         }
-        for conflict in json.loads(text)
+        for conflict in json.loads(text)["conflicts"]
     ]
 
 
@@ -159,11 +183,54 @@ def assert_http_answers(cluster: Cluster, api_keys: dict[str, str], calls: list)
             assert recorded_part(reply.json(), recorded) == recorded, (number, path, body)
 
 
+def calls_of(expected: dict, source: str) -> list:
+    """The recorded HTTP calls for the nodes' `data`, the `backup` or the `archive`."""
+    calls = expected["http"] + expected.get("http_by_source", {}).get(source, [])
+    return calls + expected.get("http_unrestored", []) * (source == "data")
+
+
+def assert_keys(cluster: Cluster, keys: list[dict]) -> None:
+    """Signs a call to every node with each recorded access key."""
+    for number in cluster.numbers():
+        for key in keys:
+            sts = cluster.sts(number, key["AccessKeyId"], key["SecretAccessKey"])
+            if key["Status"] == "Active" and not (key.get("UserDisabled") or key.get("Withheld")):
+                assert sts.get_caller_identity()["Arn"].endswith("/" + key["UserName"])
+            else:
+                refused = refusal(sts.get_caller_identity)[:2]
+                assert refused == ("InvalidClientTokenId", 403), (number, key)
+
+
+def assert_commands(cluster: Cluster, expected: dict) -> None:
+    """Runs the recorded `commands`, and then checks the answers in `afterwards`."""
+    assert_command_output(cluster, expected.get("commands", []))
+    if afterwards := expected.get("afterwards"):
+        assert_http_answers(cluster, expected["api_keys"], afterwards["http"])
+        assert_keys(cluster, afterwards["keys"])
+
+
 def assert_command_output(cluster: Cluster, commands: list) -> None:
     """Runs each recorded command. Its JSON may have gained members."""
-    for arguments, recorded in commands:
-        printed = json.loads(output_of(cluster, *arguments))
+    for arguments, recorded, *status in commands:
+        done = cluster.writ(*arguments)
+        assert [done.returncode] == (status or [0]), (arguments, done.stdout, done.stderr)
+        if recorded is None:
+            continue
+        printed = json.loads(done.stdout, object_hook=_with_array_members)
+        # Up to 0.5.0, a list was a bare array.
+        if isinstance(recorded, list):
+            (printed,) = (it for it in printed.values() if isinstance(it, list))
         assert recorded_part(printed, recorded) == recorded, (arguments, printed)
+
+
+def _with_array_members(printed: dict) -> dict:
+    """Adds the members that the bare arrays had: times as text, and a null for no document."""
+    times = {
+        name: time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(printed[f"{name}_ms"] // 1000))
+        for name in ("at", "created", "ends", "expires")
+        if printed.get(f"{name}_ms")
+    }
+    return {"document": None} | times | printed
 
 
 def recorded_part(current, recorded):

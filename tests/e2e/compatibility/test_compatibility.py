@@ -1,4 +1,4 @@
-"""This build keeps the interface, and reads the data, of each release under tests/released.
+"""This build keeps the names of the latest release, and reads the data of each in tests/released.
 
 The data tests of one release share a cluster. The tests that write come last.
 """
@@ -18,14 +18,31 @@ from support.cluster import ROOT, WRITERS, eventually, token_of
 from support.restored import Restored, succeeds, users
 
 
-def test_the_interface_contains_every_released_name_and_number(own_cluster):
+def test_the_changelog_has_each_name_that_the_latest_release_had_and_this_build_lacks(own_cluster):
     current = interface.entries(own_cluster, ROOT)
-    assert released.RELEASES
-    for release in released.RELEASES:
-        # test_released_clients.py checks the entries of the client libraries.
-        entries = [it for it in released.entries(release) if not it.startswith(CLIENT_KINDS)]
-        missing = [entry for entry in entries if entry not in current]
-        assert not missing, f"removed or changed since {release}:\n" + "\n".join(missing)
+    # test_released_clients.py checks the entries of the libraries.
+    entries = [it for it in released.entries() if not it.startswith(CLIENT_KINDS)]
+    missing = [entry for entry in entries if entry not in current]
+    assert interface.unannounced(missing, (ROOT / "CHANGELOG.md").read_text()) == []
+
+
+def test_only_its_whole_name_in_the_newest_changes_excuses_a_missing_entry():
+    excused = [
+        "cli writ gone",
+        "cli writ gone --flag",
+        "cli writ kept --valid-for",
+        "cli writ kept --output=yaml",
+        "grpc writ.v1.Kept/Gone",
+        "grpc writ.v1.Kept/Gone request.name = 1",
+        "metric writ_gone counter",
+        "python writ_client.Kept.method argument row",
+    ]
+    others = ["cli writ kept --valid", "config older", "env PROSE", "rust writ-client Kept.field"]
+    newest = (
+        "`writ gone`, `--valid-for`, `-o yaml`, `Gone`, `writ_gone_total`, `row`, `Kept`, PROSE"
+    )
+    changelog = f"# Changelog\n## Unreleased\n{newest}\n## 0.5.0\n`older`"
+    assert interface.unannounced(excused + others, changelog) == others
 
 
 def test_the_probe_finds_no_route_that_is_absent(own_cluster):

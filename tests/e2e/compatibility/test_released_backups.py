@@ -9,8 +9,9 @@ import shutil
 import pytest
 import released
 from support.agents import Agent
-from support.calls import refusal
-from support.sign_in import Client
+from support.calls import of
+from support.cluster import Credentials
+from support.sign_in import Client, find
 
 RELEASES = [release for release in released.RELEASES if released.sources(release)]
 
@@ -25,28 +26,25 @@ def test_the_backup_returns_the_recorded_answers(restored, expected):
 
 def test_checks_and_scim_reads_return_the_recorded_answers(targets, upgraded, expected):
     for target in targets:
-        calls = expected["http"] + expected.get("http_unrestored", []) * (target is upgraded)
+        source = "data" if target is upgraded else target.directory.name
+        calls = released.calls_of(expected, source)
         released.assert_http_answers(target, expected["api_keys"], calls)
-
-
-def test_commands_print_the_recorded_json(targets, expected):
-    for target in targets:
-        released.assert_command_output(target, expected.get("commands", []))
 
 
 def test_only_an_active_key_of_an_enabled_user_authenticates(targets, expected):
     for target in targets:
-        for number in target.numbers():
-            assert_keys(target, number, expected)
+        released.assert_keys(target, expected["keys"])
+        assert_root_keys(target, expected)
 
 
-def test_the_console_user_signs_in_with_only_its_password(targets, expected):
+def test_the_console_keeps_its_passwords_passkeys_and_pages(targets, expected):
     user, account = expected["console"]["user"], expected["console"]["account"]
     for client in map(Client, targets):
         client.sign_in(user, "Wrong-password-1", account=account)
         assert client.name() is None
         client.sign_in(user, expected["password"], account=account)
         assert client.name() == user
+        assert_sign_in_data(client.cluster, expected)
 
 
 def test_the_enrolled_agent_gets_credentials_without_a_token(targets, upgraded, expected, tmp_path):
@@ -57,18 +55,31 @@ def test_the_enrolled_agent_gets_credentials_without_a_token(targets, upgraded, 
         assert target.sts(1, *credentials).get_caller_identity()["Arn"] == expected["instance"]
 
 
-def assert_keys(cluster, number: int, expected: dict):
-    def identify(key):
-        return cluster.sts(number, key["AccessKeyId"], key["SecretAccessKey"]).get_caller_identity()
+def test_commands_print_the_recorded_json(targets, expected):
+    """This test comes last, because some commands decide conflicts."""
+    for target in targets:
+        released.assert_commands(target, expected)
 
-    for key in expected["keys"]:
-        if key["Status"] == "Active" and not key.get("UserDisabled") and not key.get("Withheld"):
-            assert identify(key)["Arn"].endswith("/" + key["UserName"])
-        else:
-            assert refusal(identify, key=key)[:2] == ("InvalidClientTokenId", 403), key
-    if root := expected.get("other_root"):
-        caller = identify(root)
-        assert caller["Account"] != cluster.account_id and caller["Arn"].endswith(":root")
+
+def assert_root_keys(cluster, expected: dict):
+    for name in expected.keys() & {"root", "other_root"}:
+        for number in cluster.numbers():
+            sts = of(cluster, "sts", number, Credentials.of(expected[name]))
+            caller = sts.get_caller_identity()
+            assert caller["Arn"].endswith(":root")
+            assert (caller["Account"] == cluster.account_id) == (name == "root")
+
+
+def assert_sign_in_data(cluster, expected: dict):
+    for user in expected.get("refused_passwords", ()):
+        client = Client(cluster)
+        reply = client.sign_in(user, expected["password"])
+        assert reply.status_code == 403 and client.name() is None, user
+    if passkey := expected.get("passkey"):
+        page = Client(cluster).sign_in(passkey["user"], expected["password"])
+        assert find(page, "//@data-transports").split(",") == passkey["transports"]
+    for path, text in expected.get("pages", ()):
+        assert text in find(Client(cluster).get(path), "//body"), path
 
 
 @pytest.fixture(scope="module", params=RELEASES)

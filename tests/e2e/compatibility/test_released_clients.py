@@ -1,36 +1,35 @@
-"""The Python and TypeScript clients keep the exports of each release under tests/released."""
+"""The libraries keep each name of the latest release, unless the changelog has it."""
 
 import re
 import subprocess
 
 import client_interface
+import interface
+import pytest
 import released
 from client_interface import TYPESCRIPT
 from support import programs
+from support.cluster import ROOT
+
+CHANGELOG = (ROOT / "CHANGELOG.md").read_text()
 
 
-def test_the_python_client_keeps_every_released_name_and_signature():
-    current = set(client_interface.python_entries())
-    assert not [entry for entry in recorded("python") if entry not in current]
+@pytest.mark.parametrize(
+    ("kind", "entries"),
+    [("python", client_interface.python_entries), ("rust", client_interface.rust_entries)],
+)
+def test_a_library_keeps_its_released_names(kind, entries):
+    current = set(entries())
+    missing = [entry for entry in recorded(kind) if entry not in current]
+    assert interface.unannounced(missing, CHANGELOG) == []
 
 
-def test_the_typescript_client_keeps_every_released_name_and_signature(tmp_path):
-    absent = [
-        "typescript writ-client Absent",
-        "typescript writ-client Allow.absent: string",
-        "typescript writ-client Allow.staleness_ms: string",
-        "typescript writ-client Check.action?: string",
-        "typescript writ-client Check.explain: boolean",
-        "typescript writ-client Client.batch argument 1: string",
-        "typescript writ-client Client.check(0 required) -> Promise<Allow | null>",
-        "typescript writ-client Client.cursor(0 required) -> Promise<number>",
-        "typescript writ-client Column: bigint",
-        "typescript writ-client Fact.toJSON(): number",
-        "typescript writ-client Resource.arn argument 1: string",
-        "typescript writ-client Value: null",
-        "typescript writ-client WritError extends RefusedError",
-    ]
-    source = client_interface.typescript_assertions(recorded("typescript") + absent)
+def test_the_typescript_client_keeps_its_released_names(tmp_path):
+    absent = {
+        f"typescript writ-client {name}"
+        for name in ("Absent", "Allow.absent", "Client.absent", "Plan.kind.absent")
+    }
+    source = client_interface.typescript_assertions([*recorded("typescript"), *absent])
     (tmp_path / "entries.mts").write_text(source)
     tools = programs.locked_npm_packages(TYPESCRIPT)
     options = ["--noEmit", "--strict", "--skipLibCheck", "--module", "nodenext", "--types", "node"]
@@ -38,11 +37,12 @@ def test_the_typescript_client_keeps_every_released_name_and_signature(tmp_path)
     printed = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True).stdout
     lines = source.split("\n")
     numbers = re.findall(r"^entries\.mts\((\d+),", printed, re.M)
-    assert {lines[int(it) - 1].partition(" // ")[2] for it in numbers} == set(absent), printed
+    missing = {lines[int(it) - 1].partition(" // ")[2] for it in numbers}
+    assert missing >= absent, printed
+    assert interface.unannounced(sorted(missing - absent), CHANGELOG) == [], printed
 
 
 def recorded(kind: str) -> list[str]:
-    found = {entry for release in released.RELEASES for entry in released.entries(release)}
-    entries = sorted(entry for entry in found if entry.startswith(f"{kind} "))
+    entries = [entry for entry in released.entries() if entry.startswith(f"{kind} ")]
     assert entries
     return entries

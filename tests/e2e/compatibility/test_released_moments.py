@@ -4,15 +4,10 @@ A recording's `moments` are answers that depend on the date. For each, the nodes
 run with shifted clocks on a fresh copy of the data, and on each restore of it.
 """
 
-import time
-from unittest import mock
-
 import pytest
 import released
-from support import programs
 from support.calls import of, refusal
 from support.change_feed import Consumer, Refused
-from support.client_requests import signing_clock
 from support.cluster import START_SECONDS, Credentials, eventually
 from support.people import link_fields
 from support.restored import succeeds
@@ -29,23 +24,12 @@ MOMENTS = [
 def test_released_data_gives_the_recorded_answers_at_a_moment(release, name, tmp_path):
     expected = released.expected(release)
     moment = expected["moments"][name]
-    offset = round(moment["time"] - time.time())
-    clock = {
-        "LD_PRELOAD": programs.libfaketime(),
-        "FAKETIME": f"{offset:+}",
-        "FAKETIME_DONT_FAKE_MONOTONIC": "1",
-        "NO_FAKE_STAT": "1",
-    }
-    with (
-        mock.patch.dict("os.environ", clock),
-        signing_clock(seconds=offset),
-        released.upgraded(release, tmp_path) as upgraded,
-    ):
+    with released.clocks_at(moment["time"]), released.upgraded(release, tmp_path) as upgraded:
         keys, feed = expected["api_keys"], moment.get("feed")
         released.assert_http_answers(upgraded, keys, moment.get("http_unrestored", []))
         assert_moment(upgraded, expected, moment)
         if feed:
-            assert_feed_resumes(Consumer(upgraded, keys["active"]), feed)
+            assert_feed_resumes(Consumer(upgraded, keys["active"]), feed, expected)
         for source in released.sources(release):
             with released.restored(release, source, upgraded, tmp_path / f"from-{source}") as node:
                 assert_moment(node, expected, moment)
@@ -59,7 +43,7 @@ def assert_moment(cluster, expected: dict, moment: dict):
     assert_sessions(cluster, expected["sessions"], moment["callers"])
     released.assert_http_answers(cluster, expected["api_keys"], moment["http"])
     await_removal_of_ended_grants(cluster)
-    released.assert_command_output(cluster, moment["commands"])
+    released.assert_commands(cluster, expected | moment)
     if link := expected.get("link"):
         assert_link(cluster, link, moment["link_works"])
 
@@ -90,9 +74,12 @@ def await_removal_of_ended_grants(cluster):
     eventually(is_removed, START_SECONDS, "the Raft leader's removal of ended grants")
 
 
-def assert_feed_resumes(consumer: Consumer, feed: dict):
+def assert_feed_resumes(consumer: Consumer, feed: dict, expected: dict):
     for number in consumer.cluster.numbers():
         events, _ = consumer.drain(feed["cursor"], number)
+        # The writers have trimmed the log that the absent node lacks.
+        if number == expected.get("absent_node") and "reset" in {it["cause"] for it in events}:
+            continue
         assert "reset" not in {event["cause"] for event in events}, number
         for recorded in feed["events"]:
             assert recorded in [released.recorded_part(it, recorded) for it in events], number

@@ -347,7 +347,10 @@ def all_equal(status: dict) -> bool:
     others = [node for node in status["nodes"] if node["node"] != status["node"]]
     assert others, f"no other nodes: {status}"
     assert all(node["digest"] != "different" for node in others), f"replicas differ: {status}"
-    return all(node["digest"] == "equal" for node in others)
+    # Two read replicas never hear each other.
+    replicas = {node["node"] for node in status["nodes"] if node["role"] == "replica"}
+    heard = [node for node in others if not {status["node"], node["node"]} <= replicas]
+    return all(node["digest"] == "equal" for node in heard)
 
 
 def metric_at(address: str, name: str) -> int:
@@ -437,9 +440,11 @@ def dev_cluster(
 def start_dev(directory: Path, base_port: int, env=None, flags=()) -> tuple[subprocess.Popen, dict]:
     """Starts `writ dev`; returns it and the content of dev.json."""
     assert binary().is_file(), f"{binary()} is missing: run `cargo build`, or set WRIT_BIN"
+    # A directory keeps the number of nodes with which it was founded.
+    is_founded = (directory / "shape.json").exists()
+    shape = [] if is_founded else ["--nodes", str(WRITERS), "--replicas", str(REPLICAS)]
     command = [
-        str(binary()), "dev",
-        "--nodes", str(WRITERS), "--replicas", str(REPLICAS),
+        str(binary()), "dev", *shape,
         "--data-dir", str(directory), "--base-port", str(base_port), *flags,
     ]  # fmt: skip
     process = nodes.start(command, directory / "output.log", env)
