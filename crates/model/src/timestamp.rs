@@ -2,6 +2,12 @@
 
 use std::fmt;
 
+use jiff::{SignedDuration, civil::DateTime};
+
+pub(crate) const EPOCH: DateTime = jiff::civil::datetime(1970, 1, 1, 0, 0, 0, 0);
+/// The calendar repeats after 400 years.
+const CYCLE_SECS: u64 = 146_097 * 86_400;
+
 /// Milliseconds since 1970-01-01T00:00:00Z. Shown to people and compared with request dates; it
 /// never decides between concurrent writes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -40,6 +46,8 @@ impl Timestamp {
 
     /// Parses ISO 8601 UTC in the two forms AWS uses: `2026-01-02T03:04:05Z` and the basic
     /// `20260102T030405Z` of SigV4.
+    ///
+    /// INVARIANT: policy conditions read dates here, so the accepted texts decide verdicts.
     pub fn parse_iso8601(text: &str) -> Option<Self> {
         let mut bytes = text.bytes().filter(|byte| !matches!(byte, b'-' | b':'));
         let mut plain = [0; 16];
@@ -49,25 +57,15 @@ impl Timestamp {
         if bytes.next().is_some() || !matches!(text.len(), 16 | 20) {
             return None;
         }
-        if plain.get(8) != Some(&b'T') || plain.get(15) != Some(&b'Z') {
+        let [c1, c2, y1, y2, m1, m2, d1, d2, b'T', h1, h2, n1, n2, s1, s2, b'Z'] = plain else {
             return None;
-        }
-        let field = |from: usize, to: usize| -> Option<u64> {
-            let mut digits =
-                plain.get(from..to)?.iter().map(|digit| char::from(*digit).to_digit(10));
-            digits.try_fold(0, |number, digit| Some(number * 10 + u64::from(digit?)))
         };
-        let (year, month, day) = (field(0, 4)?, field(4, 6)?, field(6, 8)?);
-        let (hour, minute, second) = (field(9, 11)?, field(11, 13)?, field(13, 15)?);
-        if hour > 23 || minute > 59 || second > 59 {
-            return None;
-        }
-        let days = days_from_civil(year, month, day)?;
-        if civil_from_days(days) != (year, month, day) {
-            return None;
-        }
-        let secs = days * 86_400 + hour * 3_600 + minute * 60 + second;
-        Some(Self::from_secs(secs))
+        let digit = |byte: u8| byte.is_ascii_digit().then(|| (byte - b'0').cast_signed());
+        let pair = |tens, ones| Some(digit(tens)? * 10 + digit(ones)?);
+        let year = i16::from(pair(c1, c2)?) * 100 + i16::from(pair(y1, y2)?);
+        let (month, day) = (pair(m1, m2)?, pair(d1, d2)?);
+        let time = DateTime::new(year, month, day, pair(h1, h2)?, pair(n1, n2)?, pair(s1, s2)?, 0);
+        time.ok()?.duration_since(EPOCH).as_secs().try_into().ok().map(Self::from_secs)
     }
 
     /// SigV4's basic form, `20260102T030405Z`.
@@ -86,10 +84,19 @@ impl Timestamp {
         places: [usize; 7],
         out: &mut impl fmt::Write,
     ) -> fmt::Result {
-        let (year, month, day) = civil_from_days(self.secs() / 86_400);
-        let time = self.secs() % 86_400;
-        let pairs =
-            [year / 100 % 100, year % 100, month, day, time / 3_600, time / 60 % 60, time % 60];
+        // The library's calendar ends with the year 9999, and a condition's date may be later.
+        let time = EPOCH + SignedDuration::from_secs((self.secs() % CYCLE_SECS).cast_signed());
+        let year = self.secs() / CYCLE_SECS * 400 + u64::from(time.year().cast_unsigned());
+        let (century, of_century) = ((year / 100 % 100) as i8, (year % 100) as i8);
+        let pairs = [
+            century,
+            of_century,
+            time.month(),
+            time.day(),
+            time.hour(),
+            time.minute(),
+            time.second(),
+        ];
         for (place, pair) in places.into_iter().zip(pairs) {
             if let Some([tens, ones]) = layout.get_mut(place..place + 2) {
                 (*tens, *ones) = (b'0' + (pair / 10) as u8, b'0' + (pair % 10) as u8);
@@ -108,31 +115,6 @@ impl fmt::Display for Timestamp {
     }
 }
 
-/// Days since the epoch of a Gregorian date from 1970 on (Hinnant, "chrono-Compatible Low-Level
-/// Date Algorithms"). `None` before 1970 or for a month that is none.
-fn days_from_civil(year: u64, month: u64, day: u64) -> Option<u64> {
-    if year < 1970 || !(1..=12).contains(&month) || !(1..=31).contains(&day) {
-        return None;
-    }
-    let shifted = if month <= 2 { year - 1 } else { year };
-    let (era, of_era) = (shifted / 400, shifted % 400);
-    let of_year = (153 * ((month + 9) % 12) + 2) / 5 + day - 1;
-    let of_era_days = of_era * 365 + of_era / 4 - of_era / 100 + of_year;
-    (era * 146_097 + of_era_days).checked_sub(719_468)
-}
-
-/// The inverse of [`days_from_civil`].
-fn civil_from_days(days: u64) -> (u64, u64, u64) {
-    let days = days.saturating_add(719_468);
-    let (era, of_era) = (days / 146_097, days % 146_097);
-    let year = (of_era - of_era / 1_460 + of_era / 36_524 - of_era / 146_096) / 365;
-    let of_year = of_era - (365 * year + year / 4 - year / 100);
-    let month_from_march = (5 * of_year + 2) / 153;
-    let day = of_year - (153 * month_from_march + 2) / 5 + 1;
-    let month = if month_from_march < 10 { month_from_march + 3 } else { month_from_march - 9 };
-    (era * 400 + year + u64::from(month <= 2), month, day)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -142,6 +124,7 @@ mod tests {
         assert_eq!(Timestamp::from_secs(253_402_300_799).to_string(), "9999-12-31T23:59:59Z");
         assert_eq!(Timestamp::from_secs(253_402_300_800).to_string(), "10000-01-01T00:00:00Z");
         assert_eq!(Timestamp::from_secs(253_402_300_800).to_basic(), "100000101T000000Z");
+        assert_eq!(Timestamp::from_ms(u64::MAX).to_string(), "584556019-04-03T14:25:51Z");
     }
 
     #[test]

@@ -10,6 +10,7 @@ use std::{
 };
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
+use jiff::fmt::strtime;
 use model::Timestamp;
 
 /// Bytes, given as base64 in a policy as in a request. Text that encodes no bytes, or not in the
@@ -110,24 +111,14 @@ pub(crate) fn parse_date(text: &str) -> Option<Timestamp> {
     local.ms().checked_sub_signed(east_ms).map(Timestamp::from_ms)
 }
 
-/// What stands before a time's zone, and how far that is ahead of UTC.
+/// Splits off a time's zone, as its milliseconds ahead of UTC.
 fn zone(text: &str) -> Option<(&str, i64)> {
     if let Some(local) = text.strip_suffix('Z') {
         return Some((local, 0));
     }
     let (local, zone) = text.split_at_checked(text.len().checked_sub(6)?)?;
-    let [sign, digits @ .., b':', tens, ones] = zone.as_bytes() else { return None };
-    let number = |digits: &[u8]| {
-        let add = |sum: u8, digit: &u8| digit.is_ascii_digit().then(|| sum * 10 + (digit - b'0'));
-        digits.iter().try_fold(0, add).map(i64::from)
-    };
-    let minutes = number(&[*tens, *ones]).filter(|minutes| *minutes < 60)?;
-    let ahead_ms = (number(digits).filter(|hours| *hours < 24)? * 60 + minutes) * 60_000;
-    match sign {
-        b'+' => Some((local, ahead_ms)),
-        b'-' => Some((local, -ahead_ms)),
-        _ => None,
-    }
+    let east_secs = strtime::parse("%:z", zone).ok()?.offset()?.seconds();
+    (east_secs.abs() < 86_400).then_some((local, i64::from(east_secs) * 1000))
 }
 
 /// An address range in CIDR notation; a lone address is a range of one.

@@ -41,6 +41,7 @@ const IMPURE: &[(&str, Impure, &str)] = &[
     ("getrandom", Impure::Always, "draws random bytes"),
     ("chrono", Impure::With("clock"), "reads a clock"),
     ("chrono", Impure::With("now"), "reads a clock"),
+    ("jiff", Impure::With("std"), "reads a clock"),
 ];
 
 /// Examines what each pure crate links.
