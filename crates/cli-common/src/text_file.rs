@@ -4,11 +4,13 @@
 //! names the cause without quoting the file, which may hold a secret.
 
 use std::{
+    borrow::Cow,
     fs::File,
     io::{self, Read as _},
     path::Path,
 };
 
+use encoding_rs::UTF_8;
 use model::Secret;
 
 /// The largest file that [`read`] accepts.
@@ -26,11 +28,11 @@ pub enum Encoding {
     Utf8,
     /// UTF-8 with a byte order mark.
     Utf8WithBom,
-    /// UTF-16 in either byte order.
+    /// UTF-16 with a byte order mark, in either order.
     Utf16,
 }
 
-/// Reads UTF-8 or UTF-16, with or without a byte order mark, and converts line ends to LF.
+/// Reads UTF-8, or UTF-16 with a byte order mark, and converts line ends to LF.
 ///
 /// # Errors
 /// When the file is unreadable, larger than [`FILE_BYTES_MAX`] or in another encoding. The caller
@@ -55,61 +57,44 @@ pub fn read_up_to(path: &Path, bytes_max: u64) -> io::Result<(String, Encoding)>
     bytes.try_reserve_exact(size as usize)?;
     // A pipe has no size, and a file can grow.
     check_size(file.take(bytes_max + 1).read_to_end(&mut bytes)? as u64)?;
-    // A large dump usually needs no conversion, and then no copy.
-    let bytes = Secret::new(match String::from_utf8(bytes) {
-        Ok(text) if !text.contains(['\0', '\r', '\u{feff}']) => return Ok((text, Encoding::Utf8)),
-        Ok(text) => text.into_bytes(),
-        Err(error) => error.into_bytes(),
-    });
-    decode(bytes.expose()).map_err(|cause| {
+    decode(bytes)
+}
+
+/// As [`read`], for bytes that a program has printed. Also returns their encoding.
+pub fn decode(bytes: Vec<u8>) -> io::Result<(String, Encoding)> {
+    let bytes = Secret::new(bytes);
+    let (text, encoding, is_malformed) = UTF_8.decode(bytes.expose());
+    let invalid = |cause: String| {
         io::Error::new(io::ErrorKind::InvalidData, format!("{cause}; save it as UTF-8 text"))
-    })
-}
-
-fn decode(bytes: &[u8]) -> Result<(String, Encoding), String> {
-    // Without a byte order mark, the zero bytes of the first character show the encoding: all of
-    // Writ's file formats start with an ASCII character.
-    let (text, encoding) = match bytes {
-        [0xff, 0xfe, 0, 0, ..]
-        | [0, 0, 0xfe, 0xff, ..]
-        | [1..=0x7f, 0, 0, 0, ..]
-        | [0, 0, 0, 1..=0x7f, ..] => {
-            return Err("the file is encoded as UTF-32".to_owned());
-        }
-        [0xff, 0xfe, ..] | [1..=0x7f, 0, ..] => {
-            (utf16(bytes, u16::from_le_bytes)?, Encoding::Utf16)
-        }
-        [0xfe, 0xff, ..] | [0, 1..=0x7f, ..] => {
-            (utf16(bytes, u16::from_be_bytes)?, Encoding::Utf16)
-        }
-        [0xef, 0xbb, 0xbf, ..] => (utf8(bytes)?, Encoding::Utf8WithBom),
-        _ => (utf8(bytes)?, Encoding::Utf8),
     };
-    let text = Secret::new(text);
-    if text.expose().contains('\0') {
-        return Err("the file has NUL bytes, so it is binary or mixes encodings".to_owned());
+    if text.contains('\0') {
+        let cause =
+            "it has NUL bytes, so it is binary, UTF-32, or UTF-16 without a byte order mark";
+        return Err(invalid(cause.to_owned()));
     }
-    let text = Secret::new(text.expose().trim_start_matches('\u{feff}').replace("\r\n", "\n"));
-    Ok((text.expose().replace('\r', "\n"), encoding))
-}
-
-fn utf8(bytes: &[u8]) -> Result<String, String> {
-    str::from_utf8(bytes).map(str::to_owned).map_err(|error| {
-        let line = line_at(bytes, error.valid_up_to());
-        format!(
-            "line {line} is not valid UTF-8, so the file is binary or in an encoding such as \
+    if is_malformed {
+        let offset = text.find(char::REPLACEMENT_CHARACTER).unwrap_or_default();
+        let (line, name) = (line_at(text.as_bytes(), offset), encoding.name());
+        return Err(invalid(format!(
+            "line {line} is not valid {name}, so it is binary or in an encoding such as \
              Windows-1252"
-        )
-    })
+        )));
+    }
+    let encoding = match text.len() {
+        _ if encoding != UTF_8 => Encoding::Utf16,
+        length if length < bytes.expose().len() => Encoding::Utf8WithBom,
+        _ => Encoding::Utf8,
+    };
+    Ok((with_line_feeds(text), encoding))
 }
 
-fn utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Result<String, String> {
-    let (pairs, []) = bytes.as_chunks::<2>() else {
-        return Err("the file starts as UTF-16 but has an odd number of bytes".to_owned());
-    };
-    char::decode_utf16(pairs.iter().copied().map(unit))
-        .collect::<Result<_, _>>()
-        .map_err(|_| "the file starts as UTF-16 but has an unpaired surrogate".to_owned())
+fn with_line_feeds(text: Cow<'_, str>) -> String {
+    // A large dump usually has no other line ends, and then needs no further copies.
+    if !text.contains('\r') {
+        return text.into_owned();
+    }
+    let text = Secret::new(text.into_owned());
+    Secret::new(text.expose().replace("\r\n", "\n")).expose().replace('\r', "\n")
 }
 
 /// Returns the number, from 1, of the line that holds the byte at `offset`.
@@ -124,17 +109,19 @@ mod tests {
     #[test]
     fn every_supported_encoding_and_line_end_gives_the_same_text() {
         let clean = "a = 'é経😀'\n\nb\n";
-        for mark in ["", "\u{feff}"] {
-            for end in ["\n", "\r\n", "\r"] {
-                let text = format!("{mark}{}", clean.replace('\n', end));
-                let little = text.encode_utf16().flat_map(u16::to_le_bytes).collect();
-                let big = text.encode_utf16().flat_map(u16::to_be_bytes).collect();
-                for bytes in [little, big, text.into_bytes()] {
-                    assert_eq!(decode(&bytes).unwrap().0, clean, "{bytes:?}");
-                }
+        for end in ["\n", "\r\n", "\r"] {
+            let plain = clean.replace('\n', end);
+            let marked = format!("\u{feff}{plain}");
+            for (bytes, encoding) in [
+                (marked.encode_utf16().flat_map(u16::to_le_bytes).collect(), Encoding::Utf16),
+                (marked.encode_utf16().flat_map(u16::to_be_bytes).collect(), Encoding::Utf16),
+                (marked.clone().into_bytes(), Encoding::Utf8WithBom),
+                (plain.into_bytes(), Encoding::Utf8),
+            ] {
+                assert_eq!(decode(bytes).unwrap(), (clean.to_owned(), encoding), "{end:?}");
             }
         }
-        assert_eq!(decode(b"").unwrap().0, "");
+        assert_eq!(decode(Vec::new()).unwrap().0, "");
     }
 
     #[test]
@@ -143,11 +130,12 @@ mod tests {
             (b"a\ncaf\xe9".as_slice(), "line 2 is not valid UTF-8"),
             (b"\xff\xfe\0\0a\0\0\0", "UTF-32"),
             (b"\0\0\0a", "UTF-32"),
-            (b"\xff\xfea\0\n", "odd number of bytes"),
-            (b"\xff\xfe\0\xd8", "unpaired surrogate"),
+            (b"\xff\xfea\0\n", "line 1 is not valid UTF-16LE"),
+            (b"\xff\xfe\0\xd8", "line 1 is not valid UTF-16LE"),
+            (b"a\0b\0", "UTF-16 without a byte order mark"),
             (b"ab\nc\0d\0", "NUL bytes"),
         ] {
-            assert!(decode(bytes).unwrap_err().contains(cause), "{bytes:?}");
+            assert!(decode(bytes.to_vec()).unwrap_err().to_string().contains(cause), "{bytes:?}");
         }
     }
 }

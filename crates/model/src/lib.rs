@@ -19,6 +19,7 @@ pub mod limits;
 mod name;
 pub mod pem;
 mod secret;
+pub mod text;
 pub mod time;
 mod timestamp;
 mod unique_id;

@@ -81,7 +81,8 @@ pub fn from_protobuf(kind: MessageDescriptor, bytes: &[u8]) -> Result<Value, Jso
 /// # Errors
 /// When the text is not a message of that type, or is over a limit. The error names the field.
 pub fn to_protobuf(kind: MessageDescriptor, text: &[u8]) -> Result<Vec<u8>, JsonError> {
-    let text = text.strip_prefix("\u{feff}".as_bytes()).unwrap_or(text).trim_ascii_end();
+    let text = model::text::from_utf8(text).ok_or_else(|| cause("the body is not UTF-8"))?;
+    let text = text.trim_ascii_end().as_bytes();
     if text.is_empty() {
         return Ok(Vec::new());
     }

@@ -45,7 +45,9 @@ pub type Object = serde_json::Map<String, Value>;
 pub fn parse_body(body: &[u8]) -> Result<Object, Error> {
     let measured = model::json::Limits::OTHER.check(body);
     measured.map_err(|over| Error::invalid_syntax(format!("the body {over}")))?;
-    match serde_json::from_slice(body.strip_prefix(b"\xef\xbb\xbf").unwrap_or(body)) {
+    let text = model::text::from_utf8(body);
+    match serde_json::from_str(text.ok_or_else(|| Error::invalid_syntax("the body is not UTF-8"))?)
+    {
         Ok(Value::Object(object)) => Ok(object),
         Ok(_) => Err(Error::invalid_syntax("the body must be a JSON object")),
         Err(error) => Err(Error::invalid_syntax(format!("the body is not valid JSON: {error}"))),

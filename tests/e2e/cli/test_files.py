@@ -9,7 +9,7 @@ from botocore.exceptions import ClientError
 from support.cluster import ROOT
 
 KEYS = ROOT / "crates/identity/testdata"
-ENCODINGS = ["utf-8-sig", "utf-16", "utf-16-le", "utf-16-be"]
+ENCODINGS = ["utf-8-sig", "utf-16"]
 TRUST = {"Action": "sts:AssumeRole", "Resource": None, "Principal": {"Service": "a.example.com"}}
 
 
@@ -109,6 +109,13 @@ def test_windows_files_are_read(cluster, save, encoding):
     env = {"AWS_ACCESS_KEY_ID": "", "AWS_PROFILE": "ops", "AWS_SHARED_CREDENTIALS_FILE": file}
     done = cluster.writ("status", env=env)
     assert done.returncode == 0, done.stderr
+
+
+@pytest.mark.parametrize("encoding", ["utf-16-le", "utf-16-be", "utf-32"])
+def test_another_encoding_is_refused_with_the_file_and_the_cause(cluster, save, encoding):
+    settings = save('[node]\nregion = "north"\n', encoding)
+    error = cluster.writ("server", "config", "--config", settings).stderr
+    assert settings in error and "UTF-32, or UTF-16 without a byte order mark" in error
 
 
 @pytest.mark.parametrize(

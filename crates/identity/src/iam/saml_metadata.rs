@@ -24,6 +24,7 @@ const DEPTH_MAX: usize = 32;
 const ENTITY_ID_CHARS_MAX: usize = 1024;
 
 /// The UTF-8 byte order mark, and the same bytes after a client has read them as Windows-1252.
+/// Stored documents start with either, and a node parses them again for each sign-in.
 const BYTE_ORDER_MARKS: [&str; 2] = ["\u{feff}", "\u{ef}\u{bb}\u{bf}"];
 
 /// The rule that a document breaks.

@@ -93,10 +93,12 @@ enum Read {
 
 fn read(signing: &[Vec<u8>], response: &str) -> Result<Read, AssertionRefusal> {
     let unverified = |cause| AssertionRefusal::Unverified { cause };
-    let encoded = response.replace(|c: char| c.is_whitespace() || c == '\u{feff}', "");
+    let encoded = response.trim_matches(|c: char| !c.is_ascii_graphic());
+    let encoded = encoded.replace(char::is_whitespace, "");
     let bytes = STANDARD.decode(encoded).map_err(|_| AssertionRefusal::NotBase64)?;
-    let response = str::from_utf8(&bytes).map_err(|_| unverified("the response is not UTF-8"))?;
-    Ok(match verified(response.trim_start_matches('\u{feff}'), signing).map_err(unverified)? {
+    let response =
+        model::text::from_utf8(&bytes).ok_or_else(|| unverified("the response is not UTF-8"))?;
+    Ok(match verified(response, signing).map_err(unverified)? {
         Brought::Clear(signed) => Read::Clear(assertion(signed, false)?),
         Brought::Sealed(sealed) => Read::Sealed(sealed),
     })

@@ -126,9 +126,8 @@ pub(super) fn wait(body: &[u8]) -> Result<Call, ApiError> {
 }
 
 pub(super) fn parse<'a, T: Deserialize<'a>>(body: &'a [u8]) -> Result<T, ApiError> {
-    let text = str::from_utf8(body)
-        .map_err(|error| ApiError::invalid_input(format!("The body is not UTF-8: {error}")))?;
-    let text = text.strip_prefix('\u{feff}').unwrap_or(text);
+    let text = model::text::from_utf8(body)
+        .ok_or_else(|| ApiError::invalid_input("The body is not UTF-8"))?;
     if !text.trim_start().starts_with('{') {
         return Err(ApiError::invalid_input("The body must be a JSON object"));
     }

@@ -63,6 +63,8 @@ pub(super) enum FetchError {
     Status(StatusCode),
     #[error("the document is longer than {DOCUMENT_BYTES_MAX} bytes")]
     TooLong,
+    #[error("the document is not UTF-8")]
+    NotUtf8,
 }
 
 impl From<reqwest::Error> for FetchError {
@@ -138,8 +140,7 @@ pub(super) async fn body(mut response: reqwest::Response) -> Result<Vec<u8>, Fet
         }
         bytes.extend_from_slice(&chunk);
     }
-    // A static host serves a file as the editor saved it (RFC 8259, 8.1).
-    Ok(bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&bytes).to_vec())
+    Ok(model::text::from_utf8(&bytes).ok_or(FetchError::NotUtf8)?.into())
 }
 
 /// Fetches documents.

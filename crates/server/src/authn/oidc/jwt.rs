@@ -74,11 +74,10 @@ struct Header {
 }
 
 impl<'a> Jwt<'a> {
-    /// Parses a token. Clients send token files verbatim, so this ignores surrounding whitespace
-    /// and a byte order mark, including one that the client read as Windows-1252.
+    /// Parses a token. Clients send token files verbatim, so this ignores all but printable ASCII
+    /// around it.
     pub(super) fn parse(token: &'a str) -> Result<Self, Cause> {
-        let token = token.trim_start_matches("\u{ef}\u{bb}\u{bf}");
-        let token = token.trim_matches(|c: char| c.is_whitespace() || c == '\u{feff}');
+        let token = token.trim_matches(|c: char| !c.is_ascii_graphic());
         if token.contains('\0') {
             return Err("the token has NUL characters; convert its file from UTF-16 to UTF-8");
         }
