@@ -15,7 +15,7 @@ use crate::{
     protocol::{
         json::scalar,
         pagination::Marker,
-        percent::{encode, is_unreserved},
+        percent::{RESERVED, encode},
     },
 };
 
@@ -113,7 +113,7 @@ impl Xml {
 
     /// A policy document, which IAM returns percent-encoded (RFC 3986).
     pub fn policy_document(&mut self, name: &'static str, document: &str) {
-        self.text(name, encode(document.as_bytes(), is_unreserved));
+        self.text(name, encode(document.as_bytes(), RESERVED));
     }
 
     /// The end of a page: `<IsTruncated>`, and the `<Marker>` of the next page if there is one.

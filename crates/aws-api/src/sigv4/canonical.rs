@@ -6,7 +6,7 @@
 //! **Must not know:** keys, dates, scopes.
 
 use super::{AuthError, HttpRequest, verifier::is_s3};
-use crate::protocol::percent::{decode, encode, is_unreserved};
+use crate::protocol::percent::{RESERVED, decode, encode};
 
 /// Headers whose meaning is lost if they are given twice.
 const ONCE: &[&str] = &[
@@ -112,7 +112,7 @@ fn canonical_path(path: &str) -> String {
     if path.ends_with('/') && !segments.is_empty() {
         normal.push('/');
     }
-    encode(normal.as_bytes(), |byte| is_unreserved(byte) || byte == b'/')
+    encode(normal.as_bytes(), const { &RESERVED.remove(b'/') })
 }
 
 /// Sorted by escaped name and value, each escaped in exactly one way.
@@ -120,8 +120,7 @@ fn canonical_query(query: &str) -> Result<String, AuthError> {
     let mut pairs = Vec::new();
     for pair in query.split('&').filter(|pair| !pair.is_empty()) {
         let (name, value) = pair.split_once('=').unwrap_or((pair, ""));
-        let escape =
-            |text: &str| decode(text.as_bytes()).map(|plain| encode(&plain, is_unreserved));
+        let escape = |text: &str| decode(text.as_bytes()).map(|plain| encode(&plain, RESERVED));
         pairs.push((escape(name)?, escape(value)?));
     }
     pairs.sort();
