@@ -97,12 +97,11 @@ pub fn parse_address(text: &str) -> Result<String, &'static str> {
 
 /// Normalizes and checks a CA bundle. TLS would skip a damaged one and report an unknown issuer.
 pub fn ca_certificates(text: &str) -> Result<String, &'static str> {
-    let pem = model::pem::normalize(text);
-    if pem.contains("PRIVATE KEY-----") {
+    if text.contains("PRIVATE KEY-----") {
         return Err("holds a private key; expected only the cluster's CA certificate");
     }
-    match https::roots(&pem) {
-        Ok(_) => Ok(pem),
+    match https::roots(text) {
+        Ok(_) => Ok(model::pem::blocks(text).iter().flatten().map(model::pem::encode).collect()),
         Err(BundleError::Empty) => {
             Err("holds no PEM certificate; expected the output of `writ node ca`")
         }

@@ -6,11 +6,12 @@
 
 use std::{error::Error, sync::Arc};
 
+use model::pem;
 use reqwest::{Client, ClientBuilder, redirect};
 use rustls::{
     ClientConfig, ConfigBuilder, RootCertStore, WantsVerifier,
     client::{Resumption, danger::ServerCertVerifier},
-    pki_types::{CertificateDer, pem, pem::PemObject as _},
+    pki_types::CertificateDer,
 };
 
 /// The reason that a CA bundle is unusable.
@@ -21,7 +22,7 @@ pub enum BundleError {
     Empty,
     /// A block is not valid PEM.
     #[error(transparent)]
-    Pem(#[from] pem::Error),
+    Pem(#[from] pem::Damaged),
     /// A block is not a valid certificate.
     #[error(transparent)]
     Certificate(#[from] rustls::Error),
@@ -73,8 +74,12 @@ pub fn usable_roots(bundle: &str) -> Option<RootCertStore> {
 /// Decodes the certificate blocks of a bundle, with any line endings and indentation.
 pub fn certificates(
     bundle: &str,
-) -> impl Iterator<Item = Result<CertificateDer<'static>, pem::Error>> {
-    CertificateDer::pem_reader_iter(std::io::Cursor::new(model::pem::normalize(bundle)))
+) -> impl Iterator<Item = Result<CertificateDer<'static>, pem::Damaged>> {
+    let blocks = pem::blocks(bundle).into_iter();
+    blocks.filter_map(|block| match block {
+        Ok(block) if block.tag() != "CERTIFICATE" => None,
+        block => Some(block.map(|block| block.into_contents().into())),
+    })
 }
 
 /// Returns the innermost error, such as "connection refused". The outer ones name no cause.
@@ -111,6 +116,8 @@ mod tests {
             (format!("\u{feff}{good}{good}").replace('\n', "\r\n  "), Some(2), Some(2)),
             (block("AAAA") + &good, None, Some(1)),
             (good.clone() + &block("!"), None, Some(1)),
+            (good.clone() + "-----BEGIN CERTIFICATE-----\nAAAA", None, Some(1)),
+            (format!("# {}\n{good}", good.replace('\n', "\n# ")), Some(1), Some(1)),
             (block("AAAA"), None, None),
             (String::new(), None, None),
         ] {

@@ -1,40 +1,41 @@
-//! Restores the layout of PEM text that an editor, a template or a paste has changed.
+//! Reads and writes PEM.
 
-/// The length of a base64 line in strict PEM (RFC 7468).
-const LINE_CHARS: usize = 64;
+pub use pem::Pem;
+use pem::{EncodeConfig, LineEnding};
+use thiserror::Error;
 
-/// Removes byte order marks, indentation and blank lines, and wraps base64 as strict parsers
-/// require. It does not validate the text.
+const BEGIN: &str = "-----BEGIN ";
+
+/// A block that does not parse. The library's own errors can quote a private key.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
+#[error("a PEM block is incomplete, encrypted or not base64")]
+pub struct Damaged;
+
+/// Parses each block of a text, in any layout. It ignores comments, and text between blocks.
 ///
 /// ```
-/// let pasted = "\u{feff}  -----BEGIN X-----\r\n  AAAA \r\n\r\n  BBBB\r\n  -----END X-----\r\n";
-/// assert_eq!(model::pem::normalize(pasted), "-----BEGIN X-----\nAAAABBBB\n-----END X-----\n");
+/// use model::pem::{Damaged, Pem, blocks};
+///
+/// let text = "\u{feff} -----BEGIN X-----\r\n  AQ \r\n\r\nID\r\n-----END X-----\n# -----BEGIN Y-----";
+/// assert_eq!(blocks(text), [Ok(Pem::new("X", [1, 2, 3]))]);
+/// assert_eq!(blocks("-----BEGIN X-----\nAQID"), [Err(Damaged)]);
 /// ```
-pub fn normalize(text: &str) -> String {
-    // Growing the buffer would leave copies of a private key in freed memory.
-    let mut normal = String::with_capacity(text.len() + text.len() / LINE_CHARS + 2);
-    let (mut in_block, mut column) = (false, 0);
-    for line in text.split(['\r', '\n']).map(trim).filter(|line| !line.is_empty()) {
-        if in_block && !line.starts_with("-----") {
-            for character in line.chars().filter(|character| !character.is_whitespace()) {
-                normal.push(character);
-                column = (column + 1) % LINE_CHARS;
-                if column == 0 {
-                    normal.push('\n');
-                }
-            }
-        } else {
-            if std::mem::take(&mut column) != 0 {
-                normal.push('\n');
-            }
-            in_block = line.starts_with("-----BEGIN ");
-            normal.extend([line, "\n"]);
-        }
-    }
-    normal
+pub fn blocks(text: &str) -> Vec<Result<Pem, Damaged>> {
+    // Given the whole text, the library would skip a block without an end, and would take the
+    // lines before a blank one for headers.
+    let lines = text.split(['\r', '\n']).filter(|line| !line.trim_start().starts_with('#'));
+    let line = lines.collect::<Vec<_>>().join(" ");
+    let parse = |rest| pem::parse([BEGIN, rest].concat()).map_err(|_| Damaged);
+    line.split(BEGIN).skip(1).map(parse).collect()
 }
 
-/// A client that reads a file as Windows-1252 sends its byte order mark as three characters.
-fn trim(line: &str) -> &str {
-    line.trim_start_matches('\u{feff}').trim_start_matches("\u{ef}\u{bb}\u{bf}").trim()
+/// Parses a text that has exactly one block.
+pub fn single(text: &str) -> Option<Pem> {
+    let [block] = <[_; 1]>::try_from(blocks(text)).ok()?;
+    block.ok()
+}
+
+/// Writes a block in RFC 7468's strict layout, with a line feed after each line.
+pub fn encode(block: &Pem) -> String {
+    pem::encode_config(block, EncodeConfig::new().set_line_ending(LineEnding::LF))
 }

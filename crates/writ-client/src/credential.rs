@@ -1,7 +1,8 @@
 //! The client's own credential: an API key, or an access key that signs with SigV4.
 
-use std::fmt::{self, Write as _};
+use std::fmt;
 
+use data_encoding::HEXLOWER;
 use hmac::{Hmac, KeyInit as _, Mac as _};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use reqwest::Url;
@@ -65,7 +66,7 @@ impl AccessKey {
             let mac = Hmac::<Sha256>::new_from_slice(&signature).expect("HMAC takes any key");
             signature = mac.chain_update(step).finalize().into_bytes().to_vec();
         }
-        let (id, scope, signature) = (&self.id, scope.join("/"), hex(&signature));
+        let (id, scope, signature) = (&self.id, scope.join("/"), HEXLOWER.encode(&signature));
         let proof =
             format!("Credential={id}/{scope}, SignedHeaders={names}, Signature={signature}");
         headers.push(("authorization", format!("AWS4-HMAC-SHA256 {proof}")));
@@ -121,12 +122,5 @@ pub(crate) fn is_plain(text: &str) -> bool {
 }
 
 fn sha256(text: &str) -> String {
-    hex(&Sha256::digest(text))
-}
-
-fn hex(bytes: &[u8]) -> String {
-    bytes.iter().fold(String::new(), |mut text, byte| {
-        write!(text, "{byte:02x}").expect("a string accepts any text");
-        text
-    })
+    HEXLOWER.encode(&Sha256::digest(text))
 }

@@ -1,13 +1,13 @@
 //! X.509 certificates, as PEM writes them.
 //!
-//! **Invariants.** What is parsed is one certificate, and nothing around it.
+//! **Invariants.** A text is refused if any of its blocks is no certificate.
 //!
 //! **Must not know:** whose a certificate is, who trusts it.
 
 use data_encoding::HEXLOWER;
 use model::{Timestamp, pem};
 use sha2::{Digest, Sha256, Sha384};
-use x509_cert::der::{Decode, DecodePem, Encode};
+use x509_cert::der::{Decode, Encode};
 
 /// A certificate.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -16,7 +16,7 @@ pub(crate) struct Certificate(x509_cert::Certificate);
 impl Certificate {
     /// Reads a PEM block `CERTIFICATE`.
     pub(crate) fn parse(text: &str) -> Option<Self> {
-        x509_cert::Certificate::from_pem(pem::normalize(text).trim()).ok().map(Self)
+        Self::from_block(&pem::single(text)?)
     }
 
     /// Reads DER.
@@ -26,11 +26,12 @@ impl Certificate {
 
     /// Reads PEM blocks `CERTIFICATE`, one at least.
     pub(crate) fn parse_chain(text: &str) -> Option<Vec<Self>> {
-        let text = pem::normalize(text);
-        // The library cannot handle empty input.
-        let text = Some(text.trim()).filter(|text| !text.is_empty())?;
-        let chain = x509_cert::Certificate::load_pem_chain(text.as_bytes()).ok()?;
-        (!chain.is_empty()).then(|| chain.into_iter().map(Self).collect())
+        let blocks = Some(pem::blocks(text)).filter(|blocks| !blocks.is_empty())?;
+        blocks.into_iter().map(|block| Self::from_block(&block.ok()?)).collect()
+    }
+
+    fn from_block(block: &pem::Pem) -> Option<Self> {
+        Self::parse_der(block.contents()).filter(|_| block.tag() == "CERTIFICATE")
     }
 
     /// Whether another names itself as this one names its issuer. Signatures are not checked.

@@ -8,7 +8,7 @@ use model::{Secret, pem};
 use pkcs1::RsaPrivateKeyRef;
 use rsa::pkcs1::DecodeRsaPrivateKey as _;
 use sec1::EcPrivateKey;
-use spki::der::{Decode, Encode, SecretDocument};
+use spki::der::{Decode, Encode};
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Kind {
@@ -19,13 +19,13 @@ enum Kind {
 /// Hands over the DER of an unencrypted RSA or elliptic-curve key in PEM: `RSA PRIVATE KEY`,
 /// `EC PRIVATE KEY` or `PRIVATE KEY`.
 fn read<T>(text: &Secret<String>, of: impl FnOnce(Kind, &[u8]) -> Option<T>) -> Option<T> {
-    let text = Secret::new(pem::normalize(text.expose()));
-    let (label, document) = SecretDocument::from_pem(text.expose().trim()).ok()?;
-    match label {
-        "RSA PRIVATE KEY" => of(Kind::Rsa, document.as_bytes()),
-        "EC PRIVATE KEY" => of(Kind::Curve, document.as_bytes()),
+    let block = pem::single(text.expose())?;
+    let (label, der) = (block.tag().to_owned(), Secret::new(block.into_contents()));
+    match label.as_str() {
+        "RSA PRIVATE KEY" => of(Kind::Rsa, der.expose()),
+        "EC PRIVATE KEY" => of(Kind::Curve, der.expose()),
         "PRIVATE KEY" => {
-            let info = pkcs8::PrivateKeyInfoRef::from_der(document.as_bytes()).ok()?;
+            let info = pkcs8::PrivateKeyInfoRef::from_der(der.expose()).ok()?;
             if info.algorithm.oid == pkcs1::ALGORITHM_OID {
                 of(Kind::Rsa, info.private_key.as_bytes())
             } else if info.algorithm.oid == sec1::ALGORITHM_OID {
@@ -80,6 +80,8 @@ fn is_short(key: &RsaPrivateKeyRef<'_>) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use spki::der::SecretDocument;
+
     use super::*;
     use crate::credentials::certificate::Certificate;
 

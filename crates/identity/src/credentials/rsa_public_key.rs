@@ -4,7 +4,9 @@
 //!
 //! **Must not know:** whose a key is.
 
+use data_encoding::HEXLOWER;
 use md5::{Digest, Md5};
+use model::pem;
 use pkcs1::UintRef;
 use spki::{
     AlgorithmIdentifierRef, SubjectPublicKeyInfoRef,
@@ -60,11 +62,11 @@ impl RsaPublicKey {
     /// Returns a key's text in the strict layout. Keys are stored in it, because older releases
     /// parse no other.
     pub(crate) fn normalize(text: &str) -> String {
-        let text = model::pem::normalize(text);
+        let text = text.trim_start_matches(|c: char| !c.is_ascii_graphic());
         if text.split_whitespace().next() == Some(SSH_RSA) {
-            return single_spaced(&text);
+            return single_spaced(text);
         }
-        text.trim().to_owned()
+        pem::single(text).map_or(text.to_owned(), |block| pem::encode(&block)).trim().to_owned()
     }
 
     fn parts(&self) -> Option<(&[u8], &[u8])> {
@@ -105,7 +107,7 @@ impl RsaPublicKey {
     /// that people can compare, as `ssh-keygen -l -E md5` has it; nothing rests on it.
     pub(crate) fn fingerprint(&self) -> Option<String> {
         let digest = Md5::digest(self.0.to_bytes().ok()?);
-        let pairs: Vec<String> = digest.iter().map(|byte| format!("{byte:02x}")).collect();
+        let pairs: Vec<String> = digest.iter().map(|byte| HEXLOWER.encode(&[*byte])).collect();
         Some(pairs.join(":"))
     }
 }
