@@ -5,6 +5,7 @@
 
 use std::{sync::Arc, time::Duration};
 
+use backon::{BackoffBuilder as _, ExponentialBuilder};
 use tokio::{sync::watch, task::spawn_blocking, time::sleep};
 
 use crate::{
@@ -15,8 +16,11 @@ use crate::{
     state::State,
 };
 
-const RETRY_MIN: Duration = Duration::from_millis(500);
 const RETRY_MAX: Duration = Duration::from_secs(30);
+const RETRIES: ExponentialBuilder = ExponentialBuilder::new()
+    .with_min_delay(Duration::from_secs(1))
+    .with_max_delay(RETRY_MAX)
+    .without_max_times();
 const CLOCK_CHECK_EVERY: Duration = Duration::from_secs(10);
 
 /// Publishes each new session. Returns only if the cluster rejects the first enrolment.
@@ -30,7 +34,7 @@ pub(crate) async fn run(
     if let Some(cached) = state.session().filter(|session| session.remaining_secs() > 0) {
         publish(&sessions, Arc::new(cached));
     }
-    let mut retry = RETRY_MIN;
+    let mut retries = RETRIES.build();
     loop {
         let delay = match client.fetch(&state).await {
             Ok(session) => {
@@ -39,7 +43,7 @@ pub(crate) async fn run(
                 store(&state, move |state| state.save(&saved)).await;
                 tracing::info!(valid_s, "received credentials");
                 publish(&sessions, session);
-                retry = RETRY_MIN;
+                retries = RETRIES.build();
                 Duration::from_secs(valid_s / 2).max(RETRY_MAX)
             }
             Err(Failure::Rejected(cause)) if !state.has_enrolled() => return Error::Refused(cause),
@@ -49,8 +53,7 @@ pub(crate) async fn run(
                 if is_verdict && sessions.send_replace(None).is_some() {
                     store(&state, State::discard_session).await;
                 }
-                retry = (retry * 2).min(RETRY_MAX);
-                retry
+                retries.next().unwrap_or(RETRY_MAX)
             }
         };
         pause(jitter(delay.min(every))).await;

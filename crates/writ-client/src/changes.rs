@@ -2,12 +2,16 @@
 
 use std::time::Duration;
 
+use backon::{BackoffBuilder as _, ExponentialBuilder};
 use serde::{Deserialize, Serialize};
 
 use crate::{Client, Error};
 
-const PAUSE_MIN: Duration = Duration::from_millis(250);
 const PAUSE_MAX: Duration = Duration::from_secs(5);
+const PAUSES: ExponentialBuilder = ExponentialBuilder::new()
+    .with_min_delay(Duration::from_millis(250))
+    .with_max_delay(PAUSE_MAX)
+    .without_max_times();
 
 /// Asks for one batch of changes.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -76,18 +80,19 @@ impl Watch {
     /// # Errors
     /// When the cursor has expired, or a node refuses the call.
     pub async fn next(&mut self) -> Result<ChangeBatch, Error> {
-        let mut pause = PAUSE_MIN;
+        let mut pauses = PAUSES.build();
         loop {
             match self.fetch().await {
-                Ok(batch) if batch.events.is_empty() && self.is_at(&batch) => pause = PAUSE_MIN,
+                Ok(batch) if batch.events.is_empty() && self.is_at(&batch) => {
+                    pauses = PAUSES.build()
+                }
                 Ok(batch) => {
                     self.cursor = Some(batch.cursor.clone());
                     return Ok(batch);
                 }
                 Err(error @ (Error::Unavailable { .. } | Error::Refused { status: 429, .. })) => {
                     tracing::warn!(%error, "the watch tries again");
-                    tokio::time::sleep(pause).await;
-                    pause = PAUSE_MAX.min(pause * 2);
+                    tokio::time::sleep(pauses.next().unwrap_or(PAUSE_MAX)).await;
                 }
                 Err(error) => return Err(error),
             }

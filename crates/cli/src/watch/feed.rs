@@ -10,7 +10,7 @@ use tokio::time::{sleep, timeout};
 use tonic::{Code, Status, Streaming};
 use wire::v1::{ChangeBatch, WatchChangesRequest};
 
-use super::{backoff, note};
+use super::{PAUSE_FIRST, note, pauses};
 use crate::{
     Output,
     exit::{Error, cause},
@@ -56,7 +56,7 @@ impl Feed {
             let failure = self.pass_over(&status)?;
             note(output, &format!("lost the watch at {failure}"));
             // A node that ends each stream at once must not cause a busy loop.
-            sleep(backoff(0, PAUSE_MAX)).await;
+            sleep(PAUSE_FIRST).await;
         }
         self.reconnect(after, output).await
     }
@@ -71,7 +71,7 @@ impl Feed {
         after: Option<&str>,
         output: &mut Output<'_>,
     ) -> Result<ChangeBatch, Error> {
-        let (mut rounds, mut expired_rounds, mut noted) = (0_u32, 0, String::new());
+        let (mut pauses, mut expired_rounds, mut noted) = (pauses(PAUSE_MAX), 0, String::new());
         loop {
             let (mut failures, mut expired) = (Vec::new(), 0);
             for _ in 0..self.addresses.len() {
@@ -104,8 +104,7 @@ impl Feed {
                 note(output, &format!("no node serves the watch, trying again: {failures}"));
                 noted = failures;
             }
-            sleep(backoff(rounds, PAUSE_MAX)).await;
-            rounds = rounds.saturating_add(1);
+            sleep(pauses.next().unwrap_or(PAUSE_MAX)).await;
         }
     }
 

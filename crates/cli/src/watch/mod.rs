@@ -11,6 +11,7 @@ mod webhook;
 
 use std::{io::ErrorKind, path::PathBuf, time::Duration};
 
+use backon::{BackoffBuilder as _, ExponentialBuilder};
 use clap::{Args, builder::NonEmptyStringValueParser};
 use tokio::{
     signal::unix::{SignalKind, signal},
@@ -29,6 +30,7 @@ use crate::{
 
 /// The time that a write to a full pipe may delay the exit after a signal.
 const STOP_WITHIN: Duration = Duration::from_secs(2);
+const PAUSE_FIRST: Duration = Duration::from_millis(250);
 
 /// `writ watch`.
 #[derive(Clone, Debug, Args)]
@@ -162,18 +164,11 @@ fn note(output: &mut Output<'_>, text: &str) {
     let _closed = output.progress(&line);
 }
 
-/// Returns the pause after a number of earlier pauses. It doubles from a quarter of a second.
-fn backoff(pauses: u32, longest: Duration) -> Duration {
-    Duration::from_millis(250).saturating_mul(2_u32.saturating_pow(pauses)).min(longest)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_pause_doubles_up_to_its_limit() {
-        let pause = |pauses| backoff(pauses, Duration::from_secs(60)).as_millis();
-        assert_eq!([0, 1, 7, 8, u32::MAX].map(pause), [250, 500, 32_000, 60_000, 60_000]);
-    }
+/// Returns pauses that double up to `longest`, and never end.
+fn pauses(longest: Duration) -> impl Iterator<Item = Duration> {
+    ExponentialBuilder::new()
+        .with_min_delay(PAUSE_FIRST)
+        .with_max_delay(longest)
+        .without_max_times()
+        .build()
 }

@@ -20,7 +20,7 @@ use sha2::{Digest as _, Sha256};
 use tonic::Status;
 use wire::v1::ChangeEvent;
 
-use super::{backoff, event, note, signature::Secrets};
+use super::{event, note, pauses, signature::Secrets};
 use crate::{Output, exit::Error, http_client};
 
 const PAUSE_MAX: Duration = Duration::from_secs(60);
@@ -53,7 +53,7 @@ impl Webhook {
     ) -> Result<(), Error> {
         let (id, body) = (message_id(event), payload(event));
         let origin = self.url.origin().ascii_serialization();
-        let mut pauses = 0_u32;
+        let mut pauses = pauses(PAUSE_MAX);
         loop {
             let (failure, asked) = match self.post(&id, &body).await {
                 Ok(response) if response.status().is_success() => return Ok(()),
@@ -69,13 +69,12 @@ impl Webhook {
                 }
                 Err(error) => (https::root_cause(&error.without_url()).to_string(), None),
             };
-            let pause = backoff(pauses, PAUSE_MAX).max(asked.unwrap_or_default());
+            let pause = pauses.next().unwrap_or(PAUSE_MAX).max(asked.unwrap_or_default());
             note(
                 output,
                 &format!("cannot post {id} to {origin}: {failure}; next try in {pause:.1?}"),
             );
             tokio::time::sleep(pause).await;
-            pauses = pauses.saturating_add(1);
         }
     }
 

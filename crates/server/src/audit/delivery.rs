@@ -9,6 +9,7 @@ use std::{
     time::Duration,
 };
 
+use backon::{BackoffBuilder as _, ExponentialBuilder};
 use futures_util::{StreamExt as _, stream};
 use model::Timestamp;
 use wire::v1;
@@ -22,8 +23,11 @@ use crate::runtime::clock;
 
 const BATCH_MAX: usize = 256;
 const UPLOADS_MAX: usize = 4;
-const RETRY_MIN: Duration = Duration::from_millis(500);
 const RETRY_MAX: Duration = Duration::from_secs(30);
+const RETRIES: ExponentialBuilder = ExponentialBuilder::new()
+    .with_min_delay(Duration::from_millis(500))
+    .with_max_delay(RETRY_MAX)
+    .without_max_times();
 /// The number of uploads after which the ledger drops its deleted files.
 const COMPACT_EVERY: usize = 50_000;
 /// The time that a stopping node spends on its last uploads.
@@ -46,16 +50,15 @@ impl Delivery {
 
     /// Uploads files until the caller drops the future.
     pub(super) async fn run(self: Arc<Self>) {
-        let (mut pause, mut uploads) = (RETRY_MIN, 0);
+        let (mut pauses, mut uploads) = (RETRIES.build(), 0);
         loop {
             let oldest = self.outbox.oldest().map_or(0, Timestamp::secs);
             self.outbox.metrics.audit_delivery_oldest.set(oldest);
             let Some(count) = self.note(self.upload_batch().await) else {
-                tokio::time::sleep(pause).await;
-                pause = RETRY_MAX.min(pause * 2);
+                tokio::time::sleep(pauses.next().unwrap_or(RETRY_MAX)).await;
                 continue;
             };
-            (pause, uploads) = (RETRY_MIN, uploads + count);
+            (pauses, uploads) = (RETRIES.build(), uploads + count);
             if uploads >= COMPACT_EVERY {
                 uploads = 0;
                 self.note(self.blocking(|this| Ok(this.outbox.compact()?)).await);

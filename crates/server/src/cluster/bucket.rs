@@ -14,6 +14,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use backon::{BackoffBuilder as _, ExponentialBuilder};
 use bytes::Bytes;
 use cli_common::Environment;
 use object_store::{
@@ -31,8 +32,11 @@ use self::{
 use crate::{config::AuditDeliverySettings, runtime::opaque::Opaque};
 
 const NOT_S3: &str = "not an S3 reply";
-const PAUSE_FIRST: Duration = Duration::from_millis(50);
 const PAUSE_MAX: Duration = Duration::from_secs(5);
+const PAUSES: ExponentialBuilder = ExponentialBuilder::new()
+    .with_min_delay(Duration::from_millis(50))
+    .with_max_delay(PAUSE_MAX)
+    .without_max_times();
 /// A node repeats its whole task after this time, and reports the cause meanwhile.
 const BRIEF: Duration = Duration::from_secs(1);
 /// The codes with which Cloudflare's and Google's locked buckets refuse to replace an object.
@@ -212,7 +216,7 @@ impl Bucket {
         is_repeated: fn(&DeliveryError) -> bool,
         request: impl Fn() -> F,
     ) -> Result<T, DeliveryError> {
-        let (started, mut pause) = (Instant::now(), PAUSE_FIRST);
+        let (started, mut pauses) = (Instant::now(), PAUSES.build());
         loop {
             let error = match request().await {
                 Err(error) if is_repeated(&error) => error,
@@ -222,11 +226,11 @@ impl Bucket {
             if started.elapsed() >= if is_known { self.patience.limit } else { BRIEF } {
                 return Err(error);
             }
+            let pause = pauses.next().unwrap_or(PAUSE_MAX);
             if pause > BRIEF {
                 (self.patience.report)(&format!("{error}; trying again"));
             }
             tokio::time::sleep(pause).await;
-            pause = PAUSE_MAX.min(pause * 2);
         }
     }
 

@@ -16,6 +16,7 @@ use std::{
     time::Duration,
 };
 
+use backon::{BackoffBuilder as _, ExponentialBuilder};
 use crdt::NodeId;
 use node::{Input, Node, NodeState, Role};
 use rpc::{
@@ -37,6 +38,10 @@ use crate::{
 
 const PAUSE_FIRST: Duration = Duration::from_millis(50);
 const PAUSE_MAX: Duration = Duration::from_secs(3);
+const PAUSES: ExponentialBuilder = ExponentialBuilder::new()
+    .with_min_delay(PAUSE_FIRST)
+    .with_max_delay(PAUSE_MAX)
+    .without_max_times();
 /// A stream that lived this long was a good one: the next pause is short again.
 const GOOD_AFTER: Duration = Duration::from_secs(10);
 /// Who cannot be reached for so long is warned of: a restart takes less.
@@ -109,7 +114,7 @@ async fn dial(cluster: Arc<Cluster>, peer: NodeId, address: String) {
         Ok(dialer) => dialer,
         Err(error) => return tracing::error!(peer = peer.0, %error, "a peer cannot be dialed"),
     };
-    let mut pause = PAUSE_FIRST;
+    let mut pauses = PAUSES.build();
     let mut outage = Outage::since(Instant::now());
     loop {
         let (started, called) = (Instant::now(), cluster.redial.notified());
@@ -130,15 +135,17 @@ async fn dial(cluster: Arc<Cluster>, peer: NodeId, address: String) {
                 tracing::debug!(peer = peer.0, error, "no stream");
             }
         }
+        let mut pace = Duration::ZERO;
         if started.elapsed() > GOOD_AFTER {
             // A large fleet that loses a writer spreads its handshakes over its pace.
             let is_replica = cluster.local.role == crate::config::Role::Replica;
             let pace_ms = cluster.core.peek(Node::fleet_pace_ms).ok().filter(|_| is_replica);
-            pause = PAUSE_FIRST.max(Duration::from_millis(pace_ms.unwrap_or_default()));
+            pace = Duration::from_millis(pace_ms.unwrap_or_default());
+            pauses = PAUSES.with_min_delay(PAUSE_FIRST.max(pace)).build();
         }
+        let pause = pauses.next().unwrap_or(PAUSE_MAX).max(pace);
         let called = futures_util::future::join(called, tokio::time::sleep(PAUSE_FIRST));
         let _either = tokio::time::timeout(scattered(pause, random::bytes()), called).await;
-        pause = (pause * 2).min(PAUSE_MAX);
     }
 }
 

@@ -10,6 +10,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use backon::{BackoffBuilder as _, ExponentialBuilder};
 use crdt::{VersionVector, dominates};
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use model::Timestamp;
@@ -31,18 +32,25 @@ use crate::{
 /// The node lists its folder at this interval, and so notices objects that were deleted.
 const LOOK_EVERY: Duration = Duration::from_secs(60);
 const RETRY_MIN: Duration = Duration::from_secs(1);
+const RETRIES: ExponentialBuilder = ExponentialBuilder::new()
+    .with_min_delay(RETRY_MIN)
+    .with_max_delay(LOOK_EVERY)
+    .without_max_times();
 const PART_BYTES_MIN: usize = 8 << 20;
 const DELETIONS_MAX: usize = 8;
 
 impl Archive {
     pub(super) async fn keep_bases(&self, cluster: &Arc<Cluster>, folder: &Folder) -> Infallible {
-        let mut retry = RETRY_MIN;
+        let mut retries = RETRIES.build();
         loop {
             let result = self.renew_base(cluster, folder).await;
             self.state.send_modify(|state| state.bases.note(&result, cluster));
             // A failed upload has cost a snapshot. While the log fails too, the node takes none.
             let is_costly = result.is_err() && self.state.borrow().log.error.is_none();
-            retry = if is_costly { LOOK_EVERY.min(retry * 2) } else { RETRY_MIN };
+            if !is_costly {
+                retries = RETRIES.build();
+            }
+            let retry = retries.next().unwrap_or(LOOK_EVERY);
             match result {
                 Ok(pause) => _ = timeout(pause.min(LOOK_EVERY), self.check_bases.notified()).await,
                 Err(_) => sleep(retry).await,

@@ -5,6 +5,7 @@
 
 use std::{collections::BTreeMap, convert::Infallible, time::Duration};
 
+use backon::{BackoffBuilder as _, ExponentialBuilder};
 use crdt::NodeId;
 use model::Timestamp;
 use tokio::time::sleep;
@@ -25,9 +26,12 @@ use crate::{
 
 /// A running writer uploads at least once a minute, so it is never silent for this long.
 pub(crate) const SILENT_AFTER_MS: u64 = 150_000;
-/// The pauses between looks double from the first to the longest.
-const PAUSE_FIRST: Duration = Duration::from_secs(1);
 const PAUSE_MAX: Duration = Duration::from_secs(60);
+/// The pauses between looks.
+const PAUSES: ExponentialBuilder = ExponentialBuilder::new()
+    .with_min_delay(Duration::from_secs(1))
+    .with_max_delay(PAUSE_MAX)
+    .without_max_times();
 
 /// The newest object of each writer in a timeline.
 type Ends = BTreeMap<NodeId, Name>;
@@ -59,11 +63,10 @@ pub(crate) async fn may_run(
 
 /// Reports each timeline that keeps a restore from choosing this writer's own.
 pub(super) async fn watch(cluster: &Cluster, own: &Folder) -> Infallible {
-    let (mut timelines, mut pause) = (BTreeMap::new(), PAUSE_FIRST);
+    let (mut timelines, mut pauses) = (BTreeMap::new(), PAUSES.build());
     let mut log = FailureLog::new("cannot look for other clusters in the archive");
     loop {
-        sleep(pause).await;
-        pause = PAUSE_MAX.min(pause * 2);
+        sleep(pauses.next().unwrap_or(PAUSE_MAX)).await;
         if let Some(found) = log.note(look(own, &mut timelines).await) {
             cluster.sightings.set(Source::Archive, found, cluster.core.metrics());
         }

@@ -11,6 +11,7 @@ use std::{
     time::Duration,
 };
 
+use backon::{BackoffBuilder as _, ExponentialBuilder};
 use openraft::{
     RPCTypes, RaftNetwork, RaftNetworkFactory,
     error::{
@@ -41,8 +42,10 @@ use super::{
 };
 
 /// The first wait after a node was unreachable; each further one is twice as long.
-const BACKOFF_FIRST: Duration = Duration::from_millis(20);
-const BACKOFF_MAX: Duration = Duration::from_millis(500);
+const PAUSES: ExponentialBuilder = ExponentialBuilder::new()
+    .with_min_delay(Duration::from_millis(20))
+    .with_max_delay(Duration::from_millis(500))
+    .without_max_times();
 
 type Client = RaftClient<Channel>;
 type Clients = BTreeMap<RaftId, (String, Client)>;
@@ -246,7 +249,6 @@ impl RaftNetwork<TypeConfig> for Peer {
     }
 
     fn backoff(&self) -> Backoff {
-        let doubled = |wait: &Duration| Some(BACKOFF_MAX.min(*wait * 2));
-        Backoff::new(std::iter::successors(Some(BACKOFF_FIRST), doubled))
+        Backoff::new(PAUSES.build())
     }
 }
