@@ -113,11 +113,16 @@ def test_doctor_warns_until_each_bucket_has_an_owner(site, config):
         ("http://127", "http://id:hidden@127", "`gateways.s3_store.url` is"),
         (":user/gateway", ":root", "`gateways.s3_store.proxies` lists"),
         ("store.key", "missing.key", "missing.key"),
+        ("store.key", "noted.key", "noted.key`: line 3: `aws_secret_access_key` must be ASCII"),
+        ("store.key", "half.key", "half.key`: profile `default` lacks `aws_secret_access_key`"),
         ("store.key", "writ.toml", "needs `aws_access_key_id`"),
     ],
 )
 def test_a_node_does_not_start_with_a_wrong_store(tmp_path, old, new, cause):
-    (tmp_path / "store.key").write_text("[default]\naws_access_key_id=a\naws_secret_access_key=b")
+    half = "[default]\naws_access_key_id=a\n"
+    (tmp_path / "half.key").write_text(half)
+    (tmp_path / "store.key").write_text(half + "aws_secret_access_key=b")
+    (tmp_path / "noted.key").write_text(half + "aws_secret_access_key=hidden  # note")
     (tmp_path / "writ.toml").write_text((HOSTS + OWNERS + STORE).replace(old, new))
     command = [binary(), "server", "--role=replica", "--join=127.0.0.1:9", "--config=writ.toml"]
     done = subprocess.run(

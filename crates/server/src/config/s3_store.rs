@@ -77,7 +77,8 @@ impl S3StoreSettings {
             key.session_token.as_ref().is_none_or(|token| token.expose().is_empty())
                 && key.access_key_id.bytes().all(|byte| byte.is_ascii_graphic())
         };
-        let key = Credentials::parse_profile(text.expose(), "default").ok().flatten();
+        let key = Credentials::parse_profile(text.expose(), "default")
+            .map_err(|cause| unusable(&self.credentials_file, cause))?;
         let key = key.filter(is_usable).ok_or_else(|| {
             let cause = "the profile `default` needs `aws_access_key_id` and \
                 `aws_secret_access_key`, without a session token";
