@@ -135,6 +135,69 @@ def test_each_source_of_a_workloads_credentials_works(s3, rehearse, tmp_path):
     fails(rehearse(env=KEYS | {"AWS_SESSION_TOKEN": "two\nlines"}), "control character")
 
 
+@pytest.fixture(params=["web identity", "container"])
+def with_token(request, s3, rehearse, tmp_path):
+    """Rehearses with the credentials that a token file of these bytes gets."""
+    token = tmp_path / "token"
+    env = {
+        "web identity": {
+            "AWS_ENDPOINT_URL_STS": f"{s3.origin}/sts",
+            "AWS_WEB_IDENTITY_TOKEN_FILE": token,
+            "AWS_ROLE_ARN": ROLE,
+        },
+        "container": {
+            "AWS_CONTAINER_CREDENTIALS_FULL_URI": f"{s3.origin}/container",
+            "AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE": token,
+        },
+    }[request.param]
+
+    def run(content):
+        token.write_bytes(content)
+        return rehearse(env=env)
+
+    return run
+
+
+@pytest.mark.parametrize(
+    ("end", "encoding"), [("\n", "utf-8"), ("\r\n", "utf-8-sig"), ("\r\n", "utf-16")]
+)
+def test_a_token_file_is_read_like_any_other(s3, with_token, end, encoding):
+    succeeds(with_token(f"web+token={end}".encode(encoding)))
+    (request,) = s3.issued
+    assert "web+token=" in [*request.query.values(), *request.headers.values()]
+
+
+@pytest.mark.parametrize(
+    ("content", "cause"), [(b"", "is empty"), (b"\n", "is empty"), (b"hush\nhush", "one line")]
+)
+def test_a_file_without_one_token_is_named_and_not_sent(s3, with_token, tmp_path, content, cause):
+    fails(done := with_token(content), cause)
+    assert str(tmp_path / "token") in done.stderr and "hush" not in done.stderr
+    assert not s3.issued
+
+
+@pytest.mark.parametrize(
+    "line", [f"role_arn = {ROLE}  # note", f'role_arn = "{ROLE}"', "role_session_name = a ; note"]
+)
+def test_a_note_or_quotes_in_a_role_are_named_and_not_sent(s3, rehearse, tmp_path, line):
+    (token := tmp_path / "token").write_text("web-token")
+    (file := tmp_path / "credentials").write_text(
+        f"[default]\nrole_arn = {ROLE}\nweb_identity_token_file = {token}\n{line}\n"
+    )
+    env = {"AWS_ENDPOINT_URL_STS": f"{s3.origin}/sts"}
+    done = rehearse(f"--archive-credentials-file={file}", env=env)
+    fails(done, f"`{file}`: line 4: `{line.split()[0]}` must be ASCII without quotes")
+    assert not s3.issued
+
+
+@pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16"])
+def test_a_credential_process_may_print_a_byte_order_mark(rehearse, tmp_path, encoding):
+    keys = {"Version": 1, "AccessKeyId": KEY, "SecretAccessKey": SECRET}
+    (printed := tmp_path / "printed").write_text(json.dumps(keys), encoding)
+    (file := tmp_path / "credentials").write_text(f"[default]\ncredential_process = cat {printed}")
+    succeeds(rehearse(f"--archive-credentials-file={file}", env={}))
+
+
 def test_a_credential_process_runs_once_while_its_credentials_last(rehearse, tmp_path):
     keys = {"Version": 1, "AccessKeyId": KEY, "SecretAccessKey": SECRET}
     keys["Expiration"] = "2999-01-01T00:00:00+00:00"

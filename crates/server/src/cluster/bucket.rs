@@ -7,6 +7,7 @@
 
 mod credentials;
 mod list;
+mod token;
 mod transport;
 
 use std::{
@@ -302,6 +303,7 @@ fn failure(error: object_store::Error) -> DeliveryError {
     }
     match Failure::inside(&error) {
         Some(Failure::Unreachable(cause)) => DeliveryError::Unreachable(cause.clone()),
+        Some(Failure::Token(cause)) => DeliveryError::Credentials(cause.clone()),
         Some(Failure::Refused { status, code, .. }) => {
             DeliveryError::Refused(*status, code.clone())
         }

@@ -21,6 +21,7 @@ use tokio::{sync::Mutex, task::spawn_blocking};
 
 use super::{
     DeliveryError,
+    token::{NO_FILE, Token},
     transport::{Failure, Transport, is_local},
 };
 use crate::{config::AuditDeliverySettings, crypto::kek::command, runtime::clock};
@@ -44,8 +45,8 @@ enum Source {
     Environment(cli_common::Credentials),
     /// A command line, and its last result with the time of its renewal.
     Process(String, Mutex<Option<(cli_common::Credentials, Timestamp)>>),
-    /// A service that the library asks, and the file of the token for it.
-    Service(object_store::aws::AwsCredentialProvider, Option<PathBuf>),
+    /// A service that the library asks.
+    Service(object_store::aws::AwsCredentialProvider),
 }
 
 /// The inputs of the choice of a source.
@@ -137,19 +138,17 @@ impl Source {
                 let printed = spawn_blocking(move || run(&line)).await;
                 Ok(last.insert(printed.map_err(|error| error.to_string())??).0.clone())
             }
-            Self::Service(provider, token_file) => match provider.get_credential().await {
+            Self::Service(provider) => match provider.get_credential().await {
                 Ok(keys) => {
                     Ok(secrets(keys.key_id.clone(), keys.secret_key.clone(), keys.token.clone()))
                 }
-                Err(error) => Err(match (Failure::inside(&error), token_file) {
-                    (Some(Failure::Unreachable(cause)), _) => format!("no answer: {cause}"),
-                    (Some(refusal), _) => format!("the service answered {refusal}"),
-                    (None, path) => {
-                        if let Some(path) = path {
-                            read_later(path).await?;
-                        }
-                        "the token is malformed, or the reply has no credentials".to_owned()
+                Err(error) => Err(match Failure::inside(&error) {
+                    Some(Failure::Unreachable(cause)) => format!("no answer: {cause}"),
+                    Some(Failure::Token(cause)) => cause.clone(),
+                    Some(refusal @ Failure::Refused { .. }) => {
+                        format!("the service answered {refusal}")
                     }
+                    None => "the reply has no credentials".to_owned(),
                 }),
             },
         }
@@ -170,6 +169,8 @@ impl Finder {
         match (value("credential_process"), value("role_arn"), value("web_identity_token_file")) {
             _ if has_keys => Ok(Some(Source::File(path.to_owned()))),
             (_, Some(role), Some(token)) => {
+                check_role(text.expose())
+                    .map_err(|cause| format!("`{}`: {cause}", path.display()))?;
                 self.web_identity(role, token, value("role_session_name")).map(Some)
             }
             (_, Some(_), None) => Err("`role_arn` needs `web_identity_token_file`".to_owned()),
@@ -213,32 +214,37 @@ impl Finder {
         check_url("the URL of STS", endpoint, &[])?;
         let mut roots = https::system_roots();
         roots.roots.extend(self.extra_roots.iter().flat_map(|extra| extra.roots.clone()));
-        let builder = transport(https::client(roots))?
+        let mut transport = transport(https::client(roots))?;
+        transport.token = Some(Token::WebIdentityFile(token.into()));
+        let builder = transport
             .builder()
             .with_config(Key::StsEndpoint, endpoint)
             .with_config(Key::RoleArn, role)
             .with_config(Key::RoleSessionName, name.unwrap_or("writ"))
-            .with_config(Key::WebIdentityTokenFile, token);
-        service(builder, Some(token))
+            .with_config(Key::WebIdentityTokenFile, NO_FILE);
+        service(builder)
     }
 
     fn container(&self, url: &str) -> Result<Source, String> {
         check_url("the URL", url, &AGENTS)?;
         let mut transport = transport(https::client(https::system_roots()).no_proxy())?;
-        let file = self.environment.get("AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE");
-        if file.is_none() {
-            // The library knows only the token's file.
-            let token = self.environment.get("AWS_CONTAINER_AUTHORIZATION_TOKEN");
-            let mut value = HeaderValue::from_str(token.unwrap_or_default())
-                .map_err(|_| "AWS_CONTAINER_AUTHORIZATION_TOKEN has a control character")?;
-            value.set_sensitive(true);
-            transport.authorization = Some(value);
-        }
+        let get = |name| self.environment.get(name);
+        let token = get("AWS_CONTAINER_AUTHORIZATION_TOKEN").filter(|token| !token.is_empty());
+        transport.token = Some(match (get("AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE"), token) {
+            (Some(file), _) => Token::ContainerFile(file.into()),
+            (None, Some(token)) => {
+                let mut value = HeaderValue::from_str(token)
+                    .map_err(|_| "AWS_CONTAINER_AUTHORIZATION_TOKEN has a control character")?;
+                value.set_sensitive(true);
+                Token::Container(Some(value))
+            }
+            (None, None) => Token::Container(None),
+        });
         let builder = transport
             .builder()
             .with_config(Key::ContainerCredentialsFullUri, url)
-            .with_config(Key::ContainerAuthorizationTokenFile, file.unwrap_or("/dev/null"));
-        service(builder, file)
+            .with_config(Key::ContainerAuthorizationTokenFile, NO_FILE);
+        service(builder)
     }
 
     fn instance(&self) -> Result<Source, String> {
@@ -246,7 +252,7 @@ impl Finder {
         if let Some(endpoint) = self.environment.get("AWS_EC2_METADATA_SERVICE_ENDPOINT") {
             builder = builder.with_metadata_endpoint(endpoint.trim_end_matches('/'));
         }
-        service(builder, None)
+        service(builder)
     }
 }
 
@@ -254,9 +260,23 @@ fn transport(client: reqwest::ClientBuilder) -> Result<Transport, String> {
     Transport::new(client).map_err(|error| error.to_string())
 }
 
-fn service(builder: AmazonS3Builder, token_file: Option<&str>) -> Result<Source, String> {
+fn service(builder: AmazonS3Builder) -> Result<Source, String> {
     let store = builder.build().map_err(|error| error.to_string())?;
-    Ok(Source::Service(Arc::clone(store.credentials()), token_file.map(PathBuf::from)))
+    Ok(Source::Service(Arc::clone(store.credentials())))
+}
+
+/// Refuses quotes or a comment in a value that goes to STS. A role's path may contain `#` or `;`.
+fn check_role(text: &str) -> Result<(), String> {
+    for (number, name, value) in profile_lines(text, "default") {
+        let is_plain =
+            value.bytes().all(|byte| byte.is_ascii_graphic()) && !value.ends_with(['"', '\'']);
+        if !is_plain && matches!(name.as_str(), "role_arn" | "role_session_name") {
+            return Err(format!(
+                "line {number}: `{name}` must be ASCII without quotes, spaces or a comment"
+            ));
+        }
+    }
+    Ok(())
 }
 
 /// Refuses a URL that would carry a token or credentials over the network without TLS.
@@ -304,7 +324,7 @@ fn read(path: &Path) -> Result<Secret<String>, String> {
     text_file::read(path).map(Secret::new).map_err(|error| format!("`{}`: {error}", path.display()))
 }
 
-async fn read_later(path: &Path) -> Result<Secret<String>, String> {
+pub(super) async fn read_later(path: &Path) -> Result<Secret<String>, String> {
     let path = path.to_owned();
     spawn_blocking(move || read(&path)).await.map_err(|error| error.to_string())?
 }

@@ -8,7 +8,7 @@ use std::{error::Error, iter, net::IpAddr, time::Duration};
 use bytes::Bytes;
 use cli_common::text_file;
 use data_encoding::BASE64;
-use http::{HeaderValue, Method, StatusCode, header};
+use http::{Method, StatusCode, header};
 use http_body_util::{BodyExt as _, LengthLimitError, Limited};
 use md5::{Digest as _, Md5};
 use object_store::{
@@ -21,7 +21,7 @@ use object_store::{
 use reqwest::{Client, ClientBuilder, Url};
 use rustls::RootCertStore;
 
-use super::{DeliveryError, NOT_S3, list::Listed};
+use super::{DeliveryError, NOT_S3, list::Listed, token::Token};
 use crate::config::AuditDeliverySettings;
 
 const CONNECT_WITHIN: Duration = Duration::from_secs(10);
@@ -31,14 +31,17 @@ const REPLY_BYTES_MAX: usize = 64 << 20;
 #[derive(Clone, Debug)]
 pub(super) struct Transport {
     client: Client,
-    /// Replaces the header of that name. An empty value removes it.
-    pub(super) authorization: Option<HeaderValue>,
+    /// Only the requests for credentials have one.
+    pub(super) token: Option<Token>,
 }
 
 #[derive(Debug, thiserror::Error)]
 pub(super) enum Failure {
     #[error("{0}")]
     Unreachable(String),
+    /// The token's file is unusable, so no request was sent.
+    #[error("{0}")]
+    Token(String),
     #[error("{status} ({code})")]
     Refused { status: StatusCode, code: String, region: Option<String> },
 }
@@ -46,7 +49,7 @@ pub(super) enum Failure {
 impl Transport {
     pub(super) fn new(client: ClientBuilder) -> Result<Self, DeliveryError> {
         let client = client.connect_timeout(CONNECT_WITHIN).timeout(REPLY_WITHIN);
-        Ok(Self { client: client.user_agent("writ").build()?, authorization: None })
+        Ok(Self { client: client.user_agent("writ").build()?, token: None })
     }
 
     /// Starts a client that takes its endpoint for the bucket, and repeats no request.
@@ -71,13 +74,12 @@ impl Transport {
         if matches!(head.method, Method::PUT | Method::POST) {
             head.headers.insert(header::CONTENT_LENGTH, body.len().into());
         }
-        match self.authorization.clone() {
-            Some(value) if value.is_empty() => _ = head.headers.remove(header::AUTHORIZATION),
-            Some(value) => _ = head.headers.insert(header::AUTHORIZATION, value),
-            None => {}
+        let mut url = Url::parse(&head.uri.to_string()).map_err(unreachable)?;
+        if let Some(token) = &self.token {
+            token.add_to(&mut url, &mut head.headers).await.map_err(Failure::Token)?;
         }
         let is_listing = head.uri.query().is_some_and(|query| query.contains("list-type=2"));
-        let request = self.client.request(head.method.clone(), head.uri.to_string());
+        let request = self.client.request(head.method.clone(), url);
         let reply = request.headers(head.headers).body(body).send().await;
         let reply = http::Response::from(reply.map_err(|it| unreachable(it.without_url()))?);
         let (mut reply, body) = reply.into_parts();

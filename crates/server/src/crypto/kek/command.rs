@@ -10,6 +10,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use cli_common::text_file;
 use model::Secret;
 
 pub(super) const FINISH_WITHIN: Duration = Duration::from_secs(10);
@@ -43,10 +44,9 @@ fn collect(child: &mut Child, limit: Duration) -> io::Result<Secret<String>> {
     // The buffer never moves, so wiping it wipes the only copy.
     let mut bytes = Vec::with_capacity(2 * OUTPUT_BYTES_MAX);
     let result = read_until_exit(child, limit, &mut bytes);
-    let bytes = Secret::new(bytes);
+    let text = text_file::decode(bytes).map(|(text, _)| Secret::new(text));
     result?;
-    let text = str::from_utf8(bytes.expose()).map(|text| Secret::new(text.to_owned()));
-    text.map_err(|_| io::Error::other("its output is not valid UTF-8"))
+    text.map_err(|error| io::Error::other(format!("in its output, {error}")))
 }
 
 fn read_until_exit(child: &mut Child, limit: Duration, bytes: &mut Vec<u8>) -> io::Result<()> {
