@@ -44,8 +44,8 @@ pub fn check(scenario: Scenario, without: Option<Rule>) -> Verdict {
 fn search<M>(model: M, without: Option<Rule>) -> Verdict
 where
     M: Model + Send + Sync + 'static,
-    M::State: Hash + Send + Sync,
-    M::Action: Debug,
+    M::State: Clone + PartialEq + Hash + Send + Sync,
+    M::Action: Clone + PartialEq + Debug,
 {
     let properties = model.properties();
     let end = match without {

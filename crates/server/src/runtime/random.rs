@@ -5,6 +5,8 @@
 //! **Must not know:** what the bytes are for.
 
 use model::Entropy;
+// The server needs only a feature of this crate. The workspace's manifest gives the reason.
+use rand::{self as _};
 use ring::rand::{SecureRandom as _, SystemRandom};
 
 /// `N` unpredictable bytes.
