@@ -17,8 +17,8 @@ mod state;
 use std::{io, net::SocketAddr, path::PathBuf, time::UNIX_EPOCH};
 
 pub use arguments::Arguments;
+use aws_lc_rs::rand::{SecureRandom as _, SystemRandom};
 use model::Timestamp;
-use ring::rand::{SecureRandom as _, SystemRandom};
 use tokio::{
     net::TcpListener,
     signal::unix::{SignalKind, signal},

@@ -9,12 +9,12 @@ use std::{
     time::{Duration, Instant},
 };
 
+use aws_lc_rs::hmac;
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
 use http::{
     HeaderValue, Method, Response, StatusCode, header::CONTENT_TYPE, request::Parts, uri::Authority,
 };
 use model::{AccountId, Secret, Timestamp};
-use ring::hmac;
 use serde_json::{Value, json};
 use tokio::{sync::watch, time::timeout_at};
 

@@ -18,13 +18,13 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use aws_lc_rs::signature::{Ed25519KeyPair, KeyPair as _};
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
 use cli_common::whole_file;
 use model::{
     Secret,
     instance::{EnrolmentToken, PublicKey},
 };
-use ring::signature::{Ed25519KeyPair, KeyPair as _};
 
 use crate::{Error, random, session::Session};
 

@@ -88,15 +88,14 @@ pub fn root_cause(error: &dyn Error) -> &dyn Error {
 }
 
 /// Returns the cryptography that TLS uses.
-#[expect(deprecated, reason = "ring lacks post-quantum algorithms, but Writ builds no other")]
 pub fn provider() -> Arc<rustls::crypto::CryptoProvider> {
-    Arc::new(rustls::crypto::ring::default_provider())
+    Arc::new(rustls::crypto::aws_lc_rs::default_provider())
 }
 
 fn tls() -> ConfigBuilder<ClientConfig, WantsVerifier> {
     ClientConfig::builder_with_provider(provider())
         .with_safe_default_protocol_versions()
-        .expect("ring supports the default versions")
+        .expect("the provider supports the default versions")
 }
 
 fn builder(tls: ClientConfig) -> ClientBuilder {

@@ -20,7 +20,7 @@ use rustls::{
         WebPkiServerVerifier,
         danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier},
     },
-    crypto::{CryptoProvider, ring},
+    crypto::{CryptoProvider, aws_lc_rs},
     pki_types::{CertificateDer, ServerName as TlsName, UnixTime},
 };
 use tonic::transport::{
@@ -197,9 +197,10 @@ pub(crate) fn endpoint(
     }
 }
 
-#[expect(deprecated, reason = "ring lacks post-quantum algorithms, but Writ builds no other")]
 pub(crate) fn provider() -> Arc<CryptoProvider> {
-    CryptoProvider::get_default().cloned().unwrap_or_else(|| Arc::new(ring::default_provider()))
+    CryptoProvider::get_default()
+        .cloned()
+        .unwrap_or_else(|| Arc::new(aws_lc_rs::default_provider()))
 }
 
 /// Verifies a server against the CA in its own chain, if that CA has the hash the client was told.

@@ -18,7 +18,7 @@
 
 use std::io::{self, Read};
 
-use ring::{
+use aws_lc_rs::{
     aead::{AES_256_GCM, Aad, LessSafeKey, Nonce, UnboundKey},
     hmac,
 };

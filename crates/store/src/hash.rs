@@ -1,10 +1,10 @@
 //! SHA-256, of snapshots above all: hundreds of megabytes that a node waits for when it starts.
 //!
-//! It is `ring`'s, which is nearly twice as fast as `sha2` where no instructions help.
+//! It is AWS-LC's, which is nearly twice as fast as `sha2` where no instructions help.
 //!
 //! **Must not know:** what the bytes are, what hash they should have.
 
-use ring::digest::{Context, SHA256};
+use aws_lc_rs::digest::{Context, SHA256};
 
 #[derive(Clone)]
 pub(crate) struct Sha256(Context);

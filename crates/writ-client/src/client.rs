@@ -378,13 +378,12 @@ impl Builder {
 }
 
 /// Names its provider, so that the application need not install a default one.
-#[expect(deprecated, reason = "ring lacks post-quantum algorithms, but Writ builds no other")]
 fn system_tls() -> ClientConfig {
     let mut roots = RootCertStore::empty();
     roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
-    ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
+    ClientConfig::builder_with_provider(Arc::new(rustls::crypto::aws_lc_rs::default_provider()))
         .with_safe_default_protocol_versions()
-        .expect("ring supports the default versions")
+        .expect("the provider supports the default versions")
         .with_root_certificates(roots)
         .with_no_client_auth()
 }

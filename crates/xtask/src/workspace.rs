@@ -173,8 +173,8 @@ impl Workspace {
     }
 }
 
-/// Returns a command without the variables in which `cargo run` describes this package. The build
-/// script of `ring` watches them, so a nested Cargo would rebuild every crate that uses TLS.
+/// Returns a command without the variables in which `cargo run` describes this package. Build
+/// scripts may watch them, and a nested Cargo would then rebuild their crates.
 pub(crate) fn command(program: &str) -> Command {
     let mut command = Command::new(program);
     let names = std::env::vars_os().filter_map(|(name, _)| name.into_string().ok());

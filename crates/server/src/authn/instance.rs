@@ -1,9 +1,9 @@
 //! Verifies that an instance's request is signed, fresh and not a replay.
 
 use aws_api::{ApiError, InstanceProof};
+use aws_lc_rs::signature::{ED25519, UnparsedPublicKey};
 use model::Timestamp;
 use quick_cache::sync::Cache;
-use ring::signature::{ED25519, UnparsedPublicKey};
 
 /// The greatest difference between the instance's clock and the node's.
 const SKEW_SECS_MAX: u64 = 300;

@@ -6,6 +6,11 @@
 //!
 //! **Must not know:** what a token says, which key signs.
 
+use aws_lc_rs::{
+    error::Unspecified,
+    rand::SystemRandom,
+    signature::{ECDSA_P384_SHA384_FIXED_SIGNING, EcdsaKeyPair, KeyPair as _},
+};
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
 use identity::{
     Caller, Command, Ctx, RequestContext,
@@ -15,11 +20,6 @@ use identity::{
     },
 };
 use model::{AccountId, Secret};
-use ring::{
-    error::Unspecified,
-    rand::SystemRandom,
-    signature::{ECDSA_P384_SHA384_FIXED_SIGNING, EcdsaKeyPair, KeyPair as _},
-};
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 use tokio::sync::Semaphore;
@@ -154,7 +154,7 @@ pub fn signed(token: WebIdentityToken) -> Result<WebIdentityToken, Unspecified> 
 
 fn curve_key(pkcs8: &[u8]) -> Result<EcdsaKeyPair, Unspecified> {
     let algorithm = &ECDSA_P384_SHA384_FIXED_SIGNING;
-    EcdsaKeyPair::from_pkcs8(algorithm, pkcs8, &SystemRandom::new()).map_err(|_| Unspecified)
+    EcdsaKeyPair::from_pkcs8(algorithm, pkcs8).map_err(|_| Unspecified)
 }
 
 fn make_key(algorithm: SigningAlgorithm) -> NewTokenKey {

@@ -5,8 +5,8 @@
 //!
 //! **Must not know:** users, sessions, stored signature counters.
 
+use aws_lc_rs::signature::{self, UnparsedPublicKey, VerificationAlgorithm};
 use data_encoding::BASE64URL_NOPAD;
-use ring::signature::{self, UnparsedPublicKey, VerificationAlgorithm};
 use serde::{Deserialize, Deserializer, de::Error as _};
 use sha2::{Digest as _, Sha256};
 use wire::v1;

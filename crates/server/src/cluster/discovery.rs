@@ -15,8 +15,8 @@ use std::{
     time::{Duration, Instant},
 };
 
+use aws_lc_rs::hmac;
 use model::Secret;
-use ring::hmac;
 use rpc::{
     client::{ServerName, Target, Trust, connect},
     v1::discovery_client::DiscoveryClient,

@@ -2,18 +2,18 @@
 //! RS256 and CloudTrail's digests `SHA256withRSA`.
 //!
 //! **Invariants.** The private half shows in no `Debug` and no error. Here `rsa` makes keys and
-//! does nothing else with them: `ring` signs, in constant time.
+//! does nothing else with them: AWS-LC signs, in constant time.
 //!
 //! **Must not know:** what is signed, where a key is kept.
 
 use std::{convert::Infallible, fmt};
 
-use model::Secret;
-use ring::{
+use aws_lc_rs::{
     rand::SystemRandom,
     rsa::{KeyPair, PublicKeyComponents},
     signature::{KeyPair as _, RSA_PKCS1_SHA256},
 };
+use model::Secret;
 use rsa::{
     PrivateKey,
     pkcs8::EncodePrivateKey as _,
@@ -71,13 +71,13 @@ impl RsaKey {
 
     /// The public half as numbers, big-endian: the modulus and the exponent.
     pub fn public_numbers(&self) -> (Vec<u8>, Vec<u8>) {
-        let PublicKeyComponents { n, e } = self.pair.public().into();
+        let PublicKeyComponents { n, e } = self.pair.public_key().into();
         (n, e)
     }
 
     /// Signs a message.
     pub fn sign(&self, message: &[u8]) -> Vec<u8> {
-        let mut signature = vec![0; self.pair.public().modulus_len()];
+        let mut signature = vec![0; self.pair.public_modulus_len()];
         let signed =
             self.pair.sign(&RSA_PKCS1_SHA256, &SystemRandom::new(), message, &mut signature);
         signed.expect("the signature has the modulus's length");
@@ -115,7 +115,7 @@ impl TryCryptoRng for OurRandom {}
 
 #[cfg(test)]
 mod tests {
-    use ring::signature::{RSA_PKCS1_2048_8192_SHA256, UnparsedPublicKey};
+    use aws_lc_rs::signature::{RSA_PKCS1_2048_8192_SHA256, UnparsedPublicKey};
 
     use super::*;
 

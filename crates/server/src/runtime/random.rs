@@ -6,8 +6,8 @@
 
 use model::Entropy;
 // The server needs only a feature of this crate. The workspace's manifest gives the reason.
+use aws_lc_rs::rand::{SecureRandom as _, SystemRandom};
 use rand::{self as _};
-use ring::rand::{SecureRandom as _, SystemRandom};
 
 /// `N` unpredictable bytes.
 pub fn bytes<const N: usize>() -> [u8; N] {

@@ -6,9 +6,9 @@
 //!
 //! **Must not know:** claims, who is trusted, where keys come from.
 
+use aws_lc_rs::signature::{self, RsaPublicKeyComponents, UnparsedPublicKey};
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
 use p521::ecdsa::signature::Verifier as _;
-use ring::signature::{self, RsaPublicKeyComponents, UnparsedPublicKey};
 use serde::Deserialize;
 
 /// The limit on usable keys of one issuer. AWS accepts 100 RSA and 100 EC keys.
@@ -49,7 +49,7 @@ const KEYS_TRIED_MAX: usize = 4;
 /// than anybody may ask for without a signature.
 const RSA_BYTES_MAX: (usize, usize) = (512, 4);
 
-/// The shortest RSA modulus that ring verifies with.
+/// The shortest RSA modulus that AWS-LC verifies with.
 const RSA_BYTES_MIN: usize = 256;
 
 /// A token taken apart. Nothing of it is verified.
@@ -317,7 +317,7 @@ fn bytes(text: Option<String>) -> Result<Vec<u8>, Cause> {
 pub(super) mod testing {
     //! Keys that sign.
 
-    use ring::signature::{Ed25519KeyPair, KeyPair as _};
+    use aws_lc_rs::signature::{Ed25519KeyPair, KeyPair as _};
 
     use super::*;
 
@@ -342,7 +342,7 @@ pub(super) mod testing {
 
 #[cfg(test)]
 mod tests {
-    use ring::{
+    use aws_lc_rs::{
         rand::SystemRandom,
         signature::{EcdsaKeyPair, KeyPair as _},
     };
@@ -418,7 +418,7 @@ mod tests {
             ("ES384", &signature::ECDSA_P384_SHA384_FIXED_SIGNING, "P-384", 48),
         ] {
             let document = EcdsaKeyPair::generate_pkcs8(fixed, &random).unwrap();
-            let pair = EcdsaKeyPair::from_pkcs8(fixed, document.as_ref(), &random).unwrap();
+            let pair = EcdsaKeyPair::from_pkcs8(fixed, document.as_ref()).unwrap();
             let point = &pair.public_key().as_ref()[1..];
             let (x, y) = (encode(&point[..length]), encode(&point[length..]));
             let jwk = serde_json::json!({"kty": "EC", "crv": curve, "x": x, "y": y});

@@ -11,9 +11,9 @@ use std::{
     sync::{Arc, Mutex, PoisonError},
 };
 
+use aws_lc_rs::digest;
 use data_encoding::HEXLOWER;
 use identity::{iam::oidc_provider::Thumbprint, sts::web_identity::Voucher};
-use ring::digest;
 use rustls::{
     CertificateError, DigitallySignedStruct, Error as TlsError, RootCertStore, SignatureScheme,
     client::{

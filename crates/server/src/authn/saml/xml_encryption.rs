@@ -13,9 +13,9 @@
 //!
 //! **Must not know:** signatures, whose keys these are.
 
+use aws_lc_rs::aead::{AES_128_GCM, AES_256_GCM, Aad, Algorithm, LessSafeKey, Nonce, UnboundKey};
 use cbc::cipher::{BlockModeDecrypt, KeyIvInit, block_padding::NoPadding};
 use identity::iam::saml_provider::DecryptionKey;
-use ring::aead::{AES_128_GCM, AES_256_GCM, Aad, Algorithm, LessSafeKey, Nonce, UnboundKey};
 use rsa::{
     PrivateKey, oaep::DecryptingKey, pkcs1::DecodeRsaPrivateKey as _, sha2::Sha256,
     traits::RandomizedDecryptor as _,

@@ -1,7 +1,7 @@
 //! Proves that a writer that joins with a token also has the key-encryption key (KEK). Without the
 //! proof, a replica that saw a writer's token could join as a writer and forge transactions.
 
-use ring::hmac;
+use aws_lc_rs::hmac;
 use wire::v1::JoinRequest;
 
 use crate::crypto::kek::Keks;

@@ -64,9 +64,8 @@ fn create(fields: &Value) -> Result<Value, InvalidSetting> {
     if let Some(ca) = fields["ca"].as_str() {
         let mut roots = rustls::RootCertStore::empty();
         roots.add(CertificateDer::from_pem_slice(ca.as_bytes()).unwrap()).unwrap();
-        #[expect(deprecated, reason = "the library under test uses ring too")]
-        let ring = Arc::new(rustls::crypto::ring::default_provider());
-        let tls = rustls::ClientConfig::builder_with_provider(ring);
+        let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
+        let tls = rustls::ClientConfig::builder_with_provider(provider);
         let tls = tls.with_safe_default_protocol_versions().unwrap();
         builder = builder.tls(tls.with_root_certificates(roots).with_no_client_auth());
     }
