@@ -95,7 +95,7 @@ def test_the_aws_cli_names_a_hung_node_and_waits_for_it_once(cluster, calls):
 
 
 def test_the_console_warns_of_a_missing_node(cluster, calls):
-    browser = Client(cluster, REPLICA)
+    browser = Client(cluster, 2)
     browser.sign_in("auditor")
     page = browser.get("audit", by="EventName", q="ListRoles")
     assert "Node 3 was not searched" in alert(page)

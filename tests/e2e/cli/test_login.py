@@ -219,7 +219,7 @@ def test_people_without_administration_ask_approve_and_reset_after_a_login(clust
 
 
 def test_writ_commands_use_the_login_with_its_mfa_status(cluster, terminal):
-    iam, browser = cluster.iam(1, prefix="~all"), Client(cluster, REPLICA)
+    iam, browser = cluster.iam(1, prefix="~all"), Client(cluster, 2)
     iam.create_user(UserName="mia")
     iam.create_login_profile(UserName="mia", Password=PASSWORD)
     iam.put_user_policy(UserName="mia", PolicyName="p", PolicyDocument=policy(allow("*") | MFA))

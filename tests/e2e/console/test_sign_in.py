@@ -59,7 +59,7 @@ def test_failures_at_all_nodes_lock_a_user_until_a_reset(cluster):
     for failures, status in [(LIMIT - 1, 303), (LIMIT - 1, 303), (LIMIT, 403)]:
         cluster.iam(1, prefix="~propagated").get_user()
         for attempt in range(failures):
-            Client(cluster, attempt % 4 + 1).sign_in(["lou", "LOU"][attempt % 2], "wrong")
+            Client(cluster, attempt % 3 + 1).sign_in(["lou", "LOU"][attempt % 2], "wrong")
         cluster.iam(1, prefix="~latest").get_user()
         assert Client(cluster).sign_in("lou").status_code == status
     cluster.iam(1).update_login_profile(UserName="lou", Password=NEW_PASSWORD)

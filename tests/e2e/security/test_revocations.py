@@ -205,7 +205,7 @@ class User:
         fields = link_fields(self.call("CreateSignInLink", key, user=self.name)["url"])
 
         def works():
-            status = Client(self.cluster, REPLICA).get("set-password", **fields).status_code
+            status = Client(self.cluster, WRITER).get("set-password", **fields).status_code
             assert status in (200, 403)
             return status == 200
 
@@ -377,9 +377,9 @@ class Row(User):
         switched = browser.copy(1)
         chosen = {"account": self.cluster.account_id, "roleName": self.name}
         assert switched.post("switch-role", **chosen).is_redirect
-        self.others["console"] = lambda: browser.copy(REPLICA).name() is not None
+        self.others["console"] = lambda: browser.copy(WRITER).name() is not None
         # A browser whose role session has ended may fall back to its user.
-        self.others["switched role"] = lambda: "/" in (switched.copy(REPLICA).name() or "")
+        self.others["switched role"] = lambda: "/" in (switched.copy(WRITER).name() or "")
 
     def create_tokens(self):
         self.join_token = self.writ("token", "create", "--role=replica", key=self.key)
