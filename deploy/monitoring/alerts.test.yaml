@@ -415,20 +415,6 @@ tests:
 
   - interval: 1m
     input_series:
-      - {series: 'writ_profile_missing{job="writ-bad",instance="a"}', values: 1x70}
-      - {series: 'writ_profile_missing{job="writ-good",instance="a"}', values: 0x70}
-    alert_rule_test:
-      - {alertname: WritNoProfile, eval_time: 59m}
-      - alertname: WritNoProfile
-        eval_time: 60m
-        exp_alerts:
-          - exp_labels: {severity: warning, job: writ-bad}
-            exp_annotations:
-              summary: The cluster lacks the production profile.
-              runbook: deploy/monitoring/runbook.md#writnoprofile
-
-  - interval: 1m
-    input_series:
       - {series: 'writ_removed_replicas_unconfirmed{job="writ-bad",instance="a"}', values: 1x70}
       - {series: 'writ_removed_replicas_unconfirmed{job="writ-good",instance="a"}', values: 0x70}
     alert_rule_test:

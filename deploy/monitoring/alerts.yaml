@@ -275,14 +275,6 @@ groups:
           summary: The node's clock is over 30 seconds from Prometheus's.
           runbook: deploy/monitoring/runbook.md#writclockoff
 
-      - alert: WritNoProfile
-        expr: min by (job) (writ_profile_missing) == 1
-        for: 60m
-        labels: {severity: warning}
-        annotations:
-          summary: The cluster lacks the production profile.
-          runbook: deploy/monitoring/runbook.md#writnoprofile
-
       - alert: WritRemovedReplicaMayServe
         expr: max by (job) (writ_removed_replicas_unconfirmed) > 0
         for: 5m

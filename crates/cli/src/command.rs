@@ -92,7 +92,7 @@ pub enum Command {
     /// Remove nodes, and print the cluster's CA certificate.
     #[command(subcommand)]
     Node(Node),
-    /// Show and switch the cluster's profile: leases, limited replicas and strict verdicts.
+    /// Show and change the cluster's profile: the lease, and the replicas' signing keys.
     #[command(subcommand)]
     Profile(crate::profile::Command),
     /// Bring back deleted users, groups, roles, policies and instance profiles, after a preview.

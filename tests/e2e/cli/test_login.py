@@ -13,7 +13,7 @@ import pytest
 import requests
 from botocore.exceptions import ClientError
 from support.client_requests import client
-from support.cluster import COMMAND_SECONDS, Credentials, binary, eventually
+from support.cluster import COMMAND_SECONDS, WRITER_NUMBERS, Credentials, binary, eventually
 from support.console_pages import DESKTOP, allow, inspect, policy, press, signed_in
 from support.issuer import certificate, encode
 from support.people import HELP_DESK, SELF_SERVICE, add_person, link_fields
@@ -301,7 +301,7 @@ def test_a_code_needs_approval_and_its_verifier_and_works_once(cluster):
     grant = call(2, "token", code=code, verifier=verifier).json()
     assert call(1, "revoke", **grant | {"secret_access_key": "guess"}).status_code == 403
     cluster.wait()
-    for node in cluster.numbers():
+    for node in WRITER_NUMBERS:
         assert "already used" in call(node, "token", code=code, verifier=verifier).text
 
     add_user(cluster, "newcomer", reset=True)

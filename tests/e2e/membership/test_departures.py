@@ -11,13 +11,13 @@ from support.check_clients import Http, make_api_key, make_user
 from support.cluster import START_SECONDS, eventually, token_of
 from support.restored import succeeds, users
 from support.seeds import members, one_cluster, seeded
-from support.servers import ACCOUNT
+from support.servers import ACCOUNT, PERMIT_STATIC
 
 
-def test_waits_name_a_removed_replica_until_it_is_known_to_have_stopped(servers):
+def test_waits_name_a_removed_static_replica_until_it_is_known_to_have_stopped(servers):
     (writer,), flags = seeded(servers, 1)
-    writer.start().ready().create_account()
-    live, returning, gone = (servers.add("--role=replica", *flags).start().ready() for _ in "123")
+    writer.start(PERMIT_STATIC).ready().create_account()
+    live, returning, gone = (servers.add("--role=replica", *flags).start_static() for _ in "123")
     http = Http(f"http://{writer.aws}", make_api_key(writer.iam("~all/"), "app")[0])
     returning.kill()
     gone.kill()

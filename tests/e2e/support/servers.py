@@ -21,6 +21,8 @@ from support.cluster import (
 )
 
 ACCOUNT = "123456789012"
+# The founding writer's flag for a cluster with replicas that no lease stops.
+PERMIT_STATIC = "--profile-static-for=unlimited"
 
 
 class Server:
@@ -46,6 +48,12 @@ class Server:
             return answers_200(f"http://{self.ops}/readyz")
 
         eventually(is_ready, START_SECONDS, f"{self.data_dir} is ready")
+        return self
+
+    def start_static(self, *flags, **options):
+        """Starts a replica, and waits until it has ended its lease. It needs `PERMIT_STATIC`."""
+        self.flags += {"--checks-static"} - set(self.flags)
+        self.start(*flags, **options).ready().logs("this replica is static")
         return self
 
     def logs(self, text):

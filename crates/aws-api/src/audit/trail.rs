@@ -383,7 +383,7 @@ pub fn public_keys(key: &[u8], fingerprint: &str) -> Value {
 pub const LOCATION: &str = "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\
     <LocationConstraint xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\"/>";
 
-/// A signing region for which limited replicas get no keys. While they hold other keys for `s3`,
+/// A signing region for which replicas get no keys. While they hold other keys for `s3`,
 /// reads of audit files must be signed for this region.
 pub const RESERVED_REGION: &str = "writ-audit";
 

@@ -73,7 +73,7 @@ pub struct Cluster {
     pub(crate) archive: Option<Arc<super::archive::Archive>>,
     /// The certificate and the trusted CAs that are in the data directory.
     pub(super) saved_credentials: watch::Sender<Arc<Credentials>>,
-    /// Set once this node knows that limited replicas get signing keys for `s3`.
+    /// Set once this node knows that replicas get signing keys for `s3`.
     s3_keys_shared: AtomicBool,
     /// Ends the dialers' pauses, because a writer without a stream has called.
     pub(crate) redial: Notify,

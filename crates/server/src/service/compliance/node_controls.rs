@@ -1,6 +1,6 @@
 //! Collects the settings and state of each member that `writ compliance report` judges.
 //!
-//! A writer asks the members, because a limited replica cannot verify the CLI's signature. TLS
+//! A writer asks the members, because a replica cannot verify the CLI's signature. TLS
 //! binds each answer to its node.
 
 use std::time::Duration;
