@@ -28,7 +28,8 @@ impl Authority {
             v1::KeyRing { data_keys: vec![data_key], token_mac_key: vec![7; 32], current: 1 };
         let first_node = Some(authority.entry(Role::Writer, release));
         authority.propose(Command::InitCluster(v1::InitCluster {
-            profile: None,
+            // The older release could found a cluster without a profile.
+            profile: (release == Release::Newer).then(wire::default_profile),
             cluster_id: CLUSTER.to_owned(),
             key_ring: Some(key_ring),
             ca_certificate: Vec::new(),

@@ -19,7 +19,7 @@ const WAIT_MS: u64 = 20_000;
 pub enum Direction {
     /// A host gets this link to Raft, until all faults end.
     Raft(usize, RaftLink),
-    /// The production profile's lease has this many milliseconds.
+    /// The profile's lease has this many milliseconds.
     ProfileLease(u64),
     /// A host restarts with this value of `checks.lease_ms`.
     Restart(usize, u64),

@@ -50,7 +50,7 @@ struct Arguments {
     #[arg(long, value_delimiter = ',')]
     #[arg(conflicts_with_all = ["seed", "seeds", "from", "plan", "json"])]
     fleet: Vec<usize>,
-    /// Run the seeds under the production profile, with this choice for outages.
+    /// Run the seeds with this choice for outages.
     #[arg(long, conflicts_with_all = ["plan", "fleet"])]
     choice: Option<Choice>,
     /// Number of simulations to run in parallel.

@@ -1,4 +1,4 @@
-//! Runs under the production profile, with one of the operator's choices for outages.
+//! Runs with one of the operator's choices for outages.
 
 use clap::ValueEnum;
 use node::FreshnessLimits;
@@ -27,7 +27,7 @@ pub enum Choice {
 }
 
 impl Plan {
-    /// The plan of a seed under the production profile. It adds cuts of writers with replicas,
+    /// The plan of a seed with a choice for outages. It adds cuts of writers with replicas,
     /// removals of the nodes that are cut off, replicas that come and go, and a short switch to
     /// another choice.
     pub fn with_choice(seed: u64, choice: Choice) -> Self {
@@ -110,7 +110,7 @@ impl World {
             return (FreshnessLimits { max_staleness_ms: 0, lease_ms }, false);
         }
         let factor = self.lease_rng.as_mut().map_or(0, |rng| [0, 1, 1, 1, 3][rng.index(5)]);
-        let is_static = self.has_profile && self.rng.percent(70);
+        let is_static = self.has_choice && self.rng.percent(70);
         let lease_ms = if is_static { 0 } else { factor * self.shortest_lease_ms() };
         (FreshnessLimits { max_staleness_ms: 0, lease_ms }, is_static)
     }

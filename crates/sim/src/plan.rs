@@ -31,7 +31,7 @@ pub struct Setting {
     pub churn: bool,
     /// What all run in the beginning.
     pub release: Release,
-    /// Whether read replicas have serving leases. Each start draws a new duration.
+    /// Whether read replicas set `checks.lease_ms`. Each start draws a new duration.
     #[serde(default)]
     pub leases: bool,
     /// Whether read replicas lie in their heartbeats.
@@ -153,7 +153,7 @@ pub enum Step {
         /// Which.
         at: usize,
     },
-    /// The operator chooses the production profile's terms.
+    /// The operator chooses the profile's terms.
     Choose {
         /// The terms.
         choice: Choice,

@@ -59,10 +59,10 @@ pub struct World {
     pub(crate) log_bytes_max: u64,
     events: BTreeMap<(u64, u64), Event>,
     decided: u64,
-    /// Draws the lease for each start of a host; `None` in a cluster without leases.
+    /// Draws the lease for each start of a host; `None` if replicas take the profile's.
     pub(crate) lease_rng: Option<Rng>,
-    /// Whether the plan sets the production profile at some time.
-    pub(crate) has_profile: bool,
+    /// Whether the plan chooses the profile's terms at some time.
+    pub(crate) has_choice: bool,
     pub(crate) choice: Option<Choice>,
     /// The profile's lease, if the plan has chosen it.
     pub(crate) profile_lease_ms: Option<u64>,
@@ -85,7 +85,7 @@ pub struct World {
 impl World {
     /// The cluster of a plan, before anything has happened.
     pub fn new(plan: &Plan) -> Self {
-        let has_profile = plan.steps.iter().any(|(_, step)| matches!(step, Step::Choose { .. }));
+        let has_choice = plan.steps.iter().any(|(_, step)| matches!(step, Step::Choose { .. }));
         let mut world = Self {
             rng: Rng::new(plan.seed ^ 0x5349_4D55_4C41_5445),
             setting: plan.setting.clone(),
@@ -94,7 +94,7 @@ impl World {
             events: BTreeMap::new(),
             decided: 0,
             lease_rng: plan.setting.leases.then(|| Rng::new(plan.seed)),
-            has_profile,
+            has_choice,
             choice: None,
             profile_lease_ms: None,
             hosts: Vec::new(),

@@ -101,7 +101,7 @@ impl ControlState {
 }
 
 #[cfg(test)]
-mod tests {
+pub(super) mod tests {
     use model::Timestamp;
 
     use wire::v1::{ControlRefusal, control_command::Command};
@@ -222,7 +222,7 @@ mod tests {
         assert_eq!((state.departing().count(), state.may_still_serve().count()), (1, 0));
     }
 
-    fn cluster(level: u32) -> ControlState {
+    pub(in crate::control) fn cluster(level: u32) -> ControlState {
         let mut state = ControlState::default();
         state.apply(&command("init c"));
         state.apply(&command(&format!("update 1 host0:1 {level}")));

@@ -58,3 +58,23 @@ impl ControlState {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::control::departure::tests::cluster;
+
+    #[test]
+    fn a_cluster_adopts_one_profile_once_every_member_is_upgraded() {
+        let terms = |lease_ms| v1::Profile { lease_ms, ..wire::default_profile() };
+        let mut earlier = cluster(ADOPTION_LEVEL - 1);
+        assert!(!earlier.awaits_profile() && earlier.adopt_profile(&terms(900)).is_err());
+        assert_eq!(earlier.lease_ms(), wire::DEFAULT_LEASE_MS);
+        let mut state = cluster(ADOPTION_LEVEL);
+        assert!(state.awaits_profile());
+        for lease_ms in [900, 7000] {
+            state.adopt_profile(&terms(lease_ms)).unwrap();
+        }
+        assert_eq!((state.lease_ms(), state.awaits_profile()), (900, false));
+    }
+}

@@ -1,5 +1,5 @@
-//! A node never serves without a change after a wait has reported it as fenced (P6). Under the
-//! production profile, the same holds for each node that a wait for all nodes did not name.
+//! A node never serves without a change after a wait has reported it as fenced (P6). The same
+//! holds for each node that a wait for all nodes did not name.
 //!
 //! **Must not know:** how a lease is renewed or timed.
 

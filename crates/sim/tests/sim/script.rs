@@ -21,7 +21,7 @@ pub(crate) struct Script {
 }
 
 impl Script {
-    /// Starts a cluster without the production profile. The writers are the first hosts.
+    /// Starts a cluster with the default profile. The writers are the first hosts.
     pub(crate) fn new(writers: usize, replicas: usize) -> Self {
         let setting = Setting {
             writers,
@@ -129,10 +129,7 @@ impl Script {
     /// Runs the plan, then ends all faults. Every invariant must hold throughout.
     #[track_caller]
     pub(crate) fn check(self) {
-        // The simulator runs the current feature level only in a plan that sets a profile.
-        let has_profile = self.plan.steps.iter().any(|it| matches!(it.1, Step::Choose { .. }));
-        let last = if has_profile { Step::Mend } else { Step::Choose { choice: Choice::Default } };
-        let plan = self.step(last).plan;
+        let plan = self.step(Step::Mend).plan;
         assert_eq!(run(&plan).outcome, Ok(()), "{plan}");
     }
 }
