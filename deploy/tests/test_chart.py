@@ -306,6 +306,8 @@ def test_a_required_spread_demands_enough_zones_and_machines(options, writers, r
     assert min_domains(objects["Deployment/writ-replica"]) == replicas
 
 
+# Later charts demand the zones themselves.
+@pytest.mark.parametrize("released", ["55342988", "5e397654", "74595422"], indirect=True)
 def test_an_upgrade_demands_no_zone_that_the_release_did_without(chart, released):
     set_live(chart, render(APART, chart=released))
     upgraded = render(f"--is-upgrade {APART}", chart=chart)
