@@ -110,9 +110,8 @@ def test_a_missing_writer_makes_compliance_checks_unknown_and_stops_the_preset(c
     assert done.returncode == 7 and "node 3" in done.stderr
 
 
-def test_a_replica_without_writers_searches_only_itself(cluster):
+def test_a_replica_without_writers_refuses_a_lookup(cluster):
     cluster.kill(1)
     cluster.kill(2)
-    notice, *events = lookup(trail(cluster, REPLICA))
-    assert unsearched(notice) == ["node-1", "node-2", "node-3"]
-    assert set(nodes(events).values()) == {REPLICA}
+    with pytest.raises(ClientError, match="ServiceUnavailable"):
+        lookup(trail(cluster, REPLICA))

@@ -142,8 +142,8 @@ def test_ownership_applies_as_in_a_check(cluster, api, iam):
     assert plan(api, principal=arn, resource_account=OTHER)["kind"] == "none"
     keys = plan(api, **own, action="kms:Decrypt", resource="arn:aws:kms:::{id}")["tree"]
     assert keys["operands"] == [{"op": "starts_with", "column": "orders.id", "value": "key/"}]
-    assert plan(api, principal=arn, resource="{id}")["kind"] == "all"
-    assert "five colons" in refusal(api, **own, resource="{id}")[1]
+    assert plan(api, principal=arn, resource="order/{id}")["kind"] == "all"
+    assert "five colons" in refusal(api, principal=arn, resource="{id}")[1]
     foreign = f"arn:aws:shop::{OTHER}:order/{{id}}"
     assert "`resource_account` differs" in refusal(api, **own, resource=foreign)[1]
 

@@ -40,12 +40,11 @@ def test_the_other_writers_replace_a_leader_that_is_cut_off(healed):
     eventually(lambda: healed.status(other)["leader"] not in (None, leader), 30, "a new leader")
 
 
-def test_a_replica_that_is_cut_off_serves_clients_but_cannot_call_writers(healed):
-    known = users(healed, REPLICA, "~latest")
+def test_a_replica_that_is_cut_off_answers_clients_but_cannot_call_writers(healed):
+    users(healed, REPLICA, "~latest")
     cut(healed, REPLICA)
-    assert users(healed, REPLICA) == known
-    with pytest.raises(ClientError) as refused:
-        users(healed, REPLICA, "~latest")
+    with pytest.raises(ClientError, match=r"cut the link|no serving lease") as refused:
+        users(healed, REPLICA)
     assert refused.value.response["ResponseMetadata"]["HTTPStatusCode"] == 503
 
 

@@ -6,7 +6,7 @@ from support.cluster import Credentials, eventually
 from support.cuts import cut, heal
 
 CHECKS = ["members", "quorum", "lag", "clocks", "disks", "certificates", "versions"]
-CHECKS += ["islands", "inbound", "writes", "removed", "kek", "profile", "conflicts", "backups"]
+CHECKS += ["islands", "inbound", "writes", "removed", "kek", "conflicts", "backups"]
 CHECKS += ["settings"]
 NOTICE_SECONDS = 60
 

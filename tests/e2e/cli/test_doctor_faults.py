@@ -9,6 +9,7 @@ import urllib.request
 from support import programs
 from support.cluster import eventually, metric_at
 from support.seeds import one_cluster, seeded
+from support.servers import PERMIT_STATIC
 
 NOTICE_SECONDS = 30
 
@@ -68,8 +69,8 @@ def test_a_replica_that_writers_cannot_dial_is_no_problem(servers):
 
 def test_a_removed_replica_is_a_problem_until_it_is_known_to_have_stopped(servers):
     (writer,), flags = seeded(servers, 1)
-    writer.start().ready().create_account()
-    replica = servers.add("--role", "replica", *flags).start().ready()
+    writer.start(PERMIT_STATIC).ready().create_account()
+    replica = servers.add("--role", "replica", *flags).start_static()
     replica.kill()
     writer.writ("node", "remove", "2")
     problem(servers, "removed", replica, "may still allow")

@@ -17,7 +17,15 @@ from interface import output_of
 from support import locks, programs
 from support.calls import refusal
 from support.client_requests import signing_clock
-from support.cluster import PORT_RANGE, PORTS_PER_CLUSTER, ROOT, Cluster, dev_cluster
+from support.cluster import (
+    PORT_RANGE,
+    PORTS_PER_CLUSTER,
+    ROOT,
+    START_SECONDS,
+    Cluster,
+    dev_cluster,
+    eventually,
+)
 from support.restored import Restored, succeeds
 
 DIRECTORY = ROOT / "tests" / "released"
@@ -212,6 +220,9 @@ def assert_commands(cluster: Cluster, expected: dict) -> None:
 def assert_command_output(cluster: Cluster, commands: list) -> None:
     """Runs each recorded command. Its JSON may have gained members."""
     for arguments, recorded, *status in commands:
+        if recorded == {"name": "compatible"}:
+            recorded = {"name": "production"}
+            eventually(lambda: not cluster.writ("profile", "show").returncode, START_SECONDS)
         done = cluster.writ(*arguments)
         assert [done.returncode] == (status or [0]), (arguments, done.stdout, done.stderr)
         if recorded is None:

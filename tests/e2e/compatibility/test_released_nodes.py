@@ -8,6 +8,7 @@ import json
 
 import pytest
 import released
+from botocore.exceptions import ClientError
 from support import clients, locks, trail
 from support.calls import of
 from support.cluster import (
@@ -74,14 +75,17 @@ def test_each_record_of_an_audit_journal_is_found_and_reaches_one_file(release, 
 
 
 @pytest.mark.parametrize("release", released.having("offline_key"))
-def test_a_replica_verifies_an_unused_key_after_every_writer_has_stopped(release, tmp_path):
+def test_the_cluster_gets_the_profile_and_its_replica_needs_a_writer(release, tmp_path):
+    """The recorded cluster has no profile, and its replica verified this key by itself."""
     key = released.expected(release)["offline_key"]
     with released.upgraded(release, tmp_path) as cluster:
-        # Readiness does not cover the transfer of signing keys.
-        eventually(lambda: cluster.metric(REPLICA, "writ_offline_keys") > 0, START_SECONDS)
+        shown = eventually(lambda: cluster.writ("profile", "show").stdout, START_SECONDS)
+        assert "lease: 5000 ms" in shown
+        sts = of(cluster, "sts", REPLICA, Credentials.of(key))
+        assert sts.get_caller_identity()["Arn"].endswith("/" + key["UserName"])
         kill_writers(cluster)
-        caller = of(cluster, "sts", REPLICA, Credentials.of(key)).get_caller_identity()
-        assert caller["Arn"].endswith("/" + key["UserName"])
+        with pytest.raises(ClientError, match="ServiceUnavailable"):
+            sts.get_caller_identity()
 
 
 def assert_answers(cluster, expected: dict, calls: list):

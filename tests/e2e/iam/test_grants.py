@@ -10,7 +10,7 @@ from botocore.exceptions import ClientError
 from support import cuts, trail
 from support.calls import allow, new_user_key, of, refusal
 from support.client_requests import create_api_key, post
-from support.cluster import Credentials, eventually
+from support.cluster import STATIC, Credentials, eventually
 from support.restored import fails, succeeds
 from support.sign_in import ADMINISTRATOR, add_role
 
@@ -19,7 +19,7 @@ WRITER, REPLICA = 3, 4
 
 @pytest.fixture(scope="module")
 def dev_environment():
-    return {"WRIT_AUDIT_FILE_EVERY_S": "1"}
+    return STATIC | {"WRIT_AUDIT_FILE_EVERY_S": "1"}
 
 
 @pytest.fixture(scope="module")
@@ -203,8 +203,9 @@ def test_cut_off_nodes_enforce_the_end_and_the_leader_removes_the_grant(cluster,
     assert session["Expiration"].timestamp() == int(ends)
     eventually(lambda: time.time() > ends, 100, "the end")
 
+    assert set(answers(cluster, WRITER, api_key, "dee", key).values()) == {False}
     for number in WRITER, REPLICA:
-        assert set(answers(cluster, number, api_key, "dee", key).values()) == {False}
+        assert check(number, api_key).json()["allowed"] is False
         assert check(number, own_key).status_code == 401
     in_session = of(cluster, "iam", WRITER, Credentials.of(session))
     assert refusal(in_session.list_users)[0] == "ExpiredToken"

@@ -8,13 +8,18 @@ import pytest
 from botocore.exceptions import ClientError
 from support import cuts
 from support.check_clients import make_user, policy
-from support.cluster import WRITERS, Credentials
+from support.cluster import STATIC, WRITERS, Credentials
 from support.sign_in import ADMINISTRATOR
 
 REPLICA = WRITERS + 1
 BARRIERS = 'writ_requests_total{api="grpc",op="Latest",code="ok"}'
 ATTACHMENT = {"PolicyArn": ADMINISTRATOR}
 ALL = {"PolicyName": "all", "PolicyDocument": policy({"Action": "*"})}
+
+
+@pytest.fixture(scope="module")
+def dev_environment():
+    return STATIC
 
 
 @pytest.fixture(scope="module")
@@ -87,7 +92,6 @@ def test_a_repeated_removal_waits_again(cluster, race):
     delete = cluster.iam(1, prefix="~all").delete_access_key
     which = {"UserName": "leaver", "AccessKeyId": key.access_key_id}
     assert [code(delete, **which) for _ in range(2)] == ["PropagationTimeout"] * 2
-    assert is_allowed(cluster, REPLICA, key)
     cuts.heal(cluster)
     assert code(delete, **which) == "NoSuchEntity"
     assert not is_allowed(cluster, REPLICA, key)

@@ -12,7 +12,7 @@ from support.peer import Peer
 from support.relays import Relays
 from support.rpcs import key_request
 from support.seeds import members, seeded
-from support.servers import ACCOUNT
+from support.servers import ACCOUNT, PERMIT_STATIC
 
 OWN_SERVICES = "iam", "sts", "writ", "organizations", "cloudtrail"
 OTHER_ACCOUNT = "222222222222"
@@ -109,12 +109,11 @@ def test_a_wait_outlasts_the_lease_of_a_removed_replica(servers):
 
 
 def test_the_leader_evicts_only_replicas_that_a_lease_stops(servers):
-    flags = "--cluster-evict-replicas-after-s=10", "--profile-static-for=unlimited"
+    flags = "--cluster-evict-replicas-after-s=10", PERMIT_STATIC
     writer, static, _ = start(servers, *flags)
     static.stop()
-    static.start("--checks-static").logs("this replica is static")
     leased = servers.add(*static.flags).start().ready()
-    static.kill()
+    static.start_static().kill()
     done = servers.writ("profile", "set", "--lease=4s")
     assert (done.returncode, done.stderr) == (3, "node 2 has not applied the profile yet\n")
     leased.kill()

@@ -11,18 +11,13 @@ import botocore.awsrequest
 import botocore.credentials
 import requests
 
-from support.cluster import REPLICAS, WRITERS, Credentials, eventually
+from support.cluster import REPLICAS, STATIC, WRITERS, Credentials, eventually
 
 REPLICA = WRITERS + REPLICAS
 SERVICE = "writ.amazonaws.com"
 OBJECT_URL = "http://store.test/reports/q1"
 # The settings of a cluster whose replica verifies the requests of `sign` without any writer.
-OFFLINE = {
-    "WRIT_PROFILE_SERVICES": "s3,notes",
-    "WRIT_PROFILE_REGIONS": "eu-west-1",
-    "WRIT_PROFILE_STATIC_FOR": "unlimited",
-    "WRIT_CHECKS_STATIC": "true",
-}
+OFFLINE = STATIC | {"WRIT_PROFILE_SERVICES": "s3,notes", "WRIT_PROFILE_REGIONS": "eu-west-1"}
 
 
 def policy(**statement):

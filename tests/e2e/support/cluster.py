@@ -60,6 +60,8 @@ def binary() -> Path:
 
 PROPAGATED, NOT_PROPAGATED = 0, 3
 WRITER_NUMBERS = range(1, WRITERS + 1)
+# The settings of a cluster whose replica answers from old data, and which no wait fences.
+STATIC = {"WRIT_PROFILE_STATIC_FOR": "unlimited", "WRIT_CHECKS_STATIC": "true"}
 
 
 def eventually(condition, seconds, what="the condition"):

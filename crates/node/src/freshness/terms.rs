@@ -28,6 +28,11 @@ impl Node {
         self.static_limit_ms().is_some() && self.control.lease(self.me).enforced_ms == 0
     }
 
+    /// Whether this replica may be static, and still has the lease with which it joined.
+    pub fn is_becoming_static(&self) -> bool {
+        self.static_limit_ms().is_some() && !self.is_static()
+    }
+
     /// Returns the next step from the recorded terms to the wanted ones, if one is due.
     pub fn lease_to_propose(&self) -> Option<v1::Lease> {
         let own = self.control.node(self.me)?;

@@ -112,7 +112,8 @@ pub(super) fn spawn(
     }
     if place.role == Role::Writer {
         let kek: PathBuf = layout.kek_file();
-        command.arg("--kek-file").arg(kek);
+        // The shared settings may ask for static replicas.
+        command.arg("--kek-file").arg(kek).arg("--checks-static=false");
     } else if layout.has_static_replicas {
         command.arg("--checks-static");
     }

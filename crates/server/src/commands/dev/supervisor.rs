@@ -104,10 +104,14 @@ impl Supervisor {
         let ids = layout.places().iter().map(|place| Ok(layout.home(place)?.node));
         let ids = ids.collect::<Result<_, DevError>>()?;
         let lag_ms = arguments.lag.unwrap_or_default().as_millis().try_into().unwrap_or(u64::MAX);
-        let applied = self.nodes.apply(|state| {
-            (state.ids, state.faults.lag_ms) = (ids, lag_ms);
-            state.faults.is_endless = arguments.has_endless_lag;
-        });
+        let applied = async {
+            self.nodes.ask_all::<()>(layout.places(), &switch::Order::AwaitStatic).await?;
+            let set_lag = self.nodes.apply(|state| {
+                (state.ids, state.faults.lag_ms) = (ids, lag_ms);
+                state.faults.is_endless = arguments.has_endless_lag;
+            });
+            set_lag.await
+        };
         let doing = "cannot set the lag";
         applied.await.map_err(|error| DevError::Refused { doing, why: error.to_string() })?;
         Ok(account)

@@ -61,6 +61,8 @@ pub(super) enum Order {
     StartTiming,
     /// Waits until Raft has brought this account.
     AwaitAccount(u64),
+    /// Waits until a static replica has ended the lease with which it joined.
+    AwaitStatic,
     /// Returns the node's [`Vector`].
     Position,
     /// Returns a [`NodeState`].
@@ -101,7 +103,8 @@ pub(super) async fn ask<T: DeserializeOwned>(
     node_dir: &Path,
     order: &Order,
 ) -> io::Result<Option<T>> {
-    let wait = if matches!(order, Order::Reach(_)) { REACH_WITHIN } else { Duration::ZERO };
+    let waits = matches!(order, Order::Reach(_) | Order::AwaitStatic);
+    let wait = if waits { REACH_WITHIN } else { Duration::ZERO };
     socket::ask(node_dir, order, wait + EXCHANGE_WITHIN).await
 }
 
@@ -157,6 +160,7 @@ async fn obey(cluster: &Cluster, store: &StoreHandle, order: Order) -> Reply {
         Order::AwaitAccount(number) => {
             reply(core.until(|node| node.accounts().0.keys().any(|id| id.number() == number)).await)
         }
+        Order::AwaitStatic => reply(core.until(|node| !node.is_becoming_static()).await),
         Order::Position => reply(core.read(position).await.map(|(vector, _)| vector)),
         Order::State => {
             let state = core.read(|node| (position(node), node.control().encode())).await;
