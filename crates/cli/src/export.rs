@@ -12,6 +12,7 @@ use model::Timestamp;
 use percent_encoding::percent_decode_str;
 use rpc::v1::transfer_client::TransferClient;
 use serde_json::{Value, json};
+use tonic::Status;
 use wire::v1;
 
 use crate::{

@@ -246,7 +246,7 @@ pub(crate) fn update(
     let mut writes = Writes::new(account);
     let text = status.word().to_owned();
     writes.put(&ACCESS_KEY_STATUS, key.id, &v1::Text { text });
-    if needs_key {
+    if *status == Status::Active {
         writes.reassert_of(identity, &ACCESS_KEY, key.id, "");
     }
     Ok(Outcome::written(writes, Reply::Done))

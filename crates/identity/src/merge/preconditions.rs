@@ -4,7 +4,7 @@
 //! fact changes.
 
 use crdt::Write;
-use model::{KeyRef, UniqueId, UniqueIdKind};
+use model::{KeyRef, UniqueIdKind};
 use wire::{Message as _, v1};
 
 use super::{fact::Fact, reliance::fact_key};

@@ -13,6 +13,7 @@ mod tests;
 use std::{marker::PhantomData, sync::LazyLock};
 
 use model::{AccountId, Key, KeyRef, UniqueId};
+use wire::v1;
 
 pub(crate) use self::{rules::*, table::*};
 use crate::state::entity::Entity;

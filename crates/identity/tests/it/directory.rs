@@ -300,7 +300,6 @@ fn with_staff() -> History {
     history
 }
 
-/// Sets the status of `ann` as a directory does.
 /// Below feature level 3, a directory deactivated a user in the administrators' slot.
 #[expect(clippy::ptr_arg, reason = "the signature of `Rewrite`")]
 fn share_the_slot(_: &identity::Identity, _: &str, writes: &mut Vec<crdt::Write>) {
@@ -311,6 +310,7 @@ fn share_the_slot(_: &identity::Identity, _: &str, writes: &mut Vec<crdt::Write>
     }
 }
 
+/// Sets the status of `ann` as a directory does.
 fn set_active(history: &mut History, node: usize, status: UserStatus) {
     let root = history.caller(node, "root");
     let ann = history.find(node, root.account, UniqueIdKind::User, "ann");

@@ -9,7 +9,7 @@
 use std::{collections::BTreeSet, sync::Arc};
 
 use crdt::NodeId;
-use wire::v1::{self};
+use wire::v1;
 
 use super::{Applied, ControlState, NodeState, Role, RosterEntry, done};
 

@@ -15,7 +15,7 @@ use std::{sync::Arc, time::Duration};
 use identity::FEATURE_LEVEL;
 use model::Secret;
 use rpc::{
-    client::{Target, Trust, connect},
+    client::{ServerName, Target, Trust, connect},
     tls::{Identity, certificate_hash},
     v1::join_client::JoinClient,
 };

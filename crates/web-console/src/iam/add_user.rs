@@ -95,7 +95,7 @@ fn show(request: &Request<'_>, step: &str) -> Response {
         "offered": {
             "groups": may_join,
             "policies": may_attach,
-            "self_service": may_attach(request, SELF_SERVICE),
+            "self_service": offers_self_service(request),
         },
         "added_policy": (step == "review").then(|| added_policy(request)),
         "is_guarded": spreadsheet::is_guarded(fields.get("Password")),
@@ -197,7 +197,7 @@ fn has_custom_password(request: &Request<'_>) -> bool {
 /// Returns the policy that a console user gets beside the chosen ones.
 fn added_policy(request: &Request<'_>) -> Option<&'static str> {
     let fields = &request.fields;
-    if fields.has("console") && fields.has("self_service") && may_attach(request, SELF_SERVICE) {
+    if fields.has("console") && fields.has("self_service") && offers_self_service(request) {
         return Some(SELF_SERVICE);
     }
     // AWS attaches this one unless the password policy lets all users change their passwords.
@@ -206,6 +206,10 @@ fn added_policy(request: &Request<'_>) -> Option<&'static str> {
         && password_rule(request, "AllowUsersToChangePassword") != true
         && may_attach(request, CHANGE_PASSWORD))
     .then_some(CHANGE_PASSWORD)
+}
+
+fn offers_self_service(request: &Request<'_>) -> bool {
+    may_attach(request, SELF_SERVICE)
 }
 
 fn may_attach(request: &Request<'_>, policy: &str) -> bool {

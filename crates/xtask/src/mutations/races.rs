@@ -2,7 +2,6 @@
 
 use crate::mutate::Mutation;
 
-const PRECONDITIONS: &str = "crates/identity/src/merge/preconditions.rs";
 const DECLARED: &str = "crates/identity/src/merge/doubt/declared.rs";
 const CLOSED: &str = "-p identity --test it race::closed::";
 

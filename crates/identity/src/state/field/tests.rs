@@ -1,6 +1,7 @@
 use std::fmt::Debug;
 
 use expect_test::expect_file;
+use policy::DocumentKind;
 
 use super::*;
 use crate::ConflictKind;

@@ -61,7 +61,7 @@ pub(crate) async fn create(
     const TERM: u64 = 1;
     let me = RaftId::from(node);
     let log_id = LogId::new(CommittedLeaderId::new(TERM, me), 1);
-    let entry = |Member { node, address, part: _ }| (RaftId::from(node), RaftNode { address });
+    let entry = |Member { node, address }| (RaftId::from(node), RaftNode { address });
     let nodes: BTreeMap<_, _> = machine.members().into_iter().map(entry).collect();
     let membership = openraft::Membership::new(vec![BTreeSet::from([me])], nodes);
     let meta = SnapshotMeta {
