@@ -21,6 +21,8 @@ static_resources:
                       routes:
                         - match: {prefix: /}
                           route: {cluster: shop}
+                          # With the client's credential, the shop could act as the client.
+                          request_headers_to_remove: [authorization, x-amz-security-token]
                       typed_per_filter_config:
                         envoy.filters.http.ext_authz:
                           "@type": type.googleapis.com/envoy.extensions.filters.http.ext_authz.v3.ExtAuthzPerRoute

@@ -7,14 +7,14 @@ http:
       service: shop
       # forwardAuth cannot add a header to its own request only. The last step keeps the key from
       # the backend.
-      middlewares: [add-key, ask-writ, remove-key]
+      middlewares: [add-key, ask-writ, remove-credentials]
     # A signature covers the body, unless the client says otherwise. Writ must then get the body too.
     signed:
       rule: >-
         (HeaderRegexp(`Authorization`, `^AWS4-`) || QueryRegexp(`X-Amz-Signature`, `.`))
         && !Header(`X-Amz-Content-Sha256`, `UNSIGNED-PAYLOAD`)
       service: shop
-      middlewares: [add-key, ask-writ-with-body, remove-key]
+      middlewares: [add-key, ask-writ-with-body, remove-credentials]
   middlewares:
     add-key:
       headers:
@@ -37,10 +37,13 @@ http:
         maxBodySize: 1048576
         trustForwardHeader: true
         authResponseHeaders: [X-Writ-Principal]
-    remove-key:
+    remove-credentials:
       headers:
         customRequestHeaders:
           X-Writ-Gateway-Key: ""
+          # With the client's credential, the shop could act as the client.
+          Authorization: ""
+          X-Amz-Security-Token: ""
   services:
     shop:
       loadBalancer:

@@ -29,6 +29,8 @@ static_resources:
                             ask-writ: *skip
                         - match: {prefix: /}
                           route: {cluster: shop}
+                          # With the client's credential, the shop could act as the client.
+                          request_headers_to_remove: [authorization, cookie]
                       typed_per_filter_config:
                         ask-writ:
                           "@type": type.googleapis.com/envoy.extensions.filters.http.ext_authz.v3.ExtAuthzPerRoute

@@ -8,7 +8,7 @@ http:
     shop:
       rule: PathPrefix(`/`)
       service: shop
-      middlewares: [sign-in, add-key, ask-writ, remove-key]
+      middlewares: [sign-in, add-key, ask-writ, remove-credentials]
   middlewares:
     sign-in:
       forwardAuth:
@@ -25,10 +25,13 @@ http:
         address: http://127.0.0.1:7400/v1/forward-auth/shop
         trustForwardHeader: false
         authResponseHeaders: [X-Writ-Principal]
-    remove-key:
+    remove-credentials:
       headers:
         customRequestHeaders:
           X-Writ-Gateway-Key: ""
+          # With the client's credential, the shop could act as the client.
+          Authorization: ""
+          Cookie: ""
   services:
     oauth2-proxy:
       loadBalancer:

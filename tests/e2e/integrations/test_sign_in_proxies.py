@@ -136,6 +136,12 @@ def test_a_signed_in_user_passes_as_itself(proxy):
     assert sign_in(port, "stranger")[1] == 403
 
 
+def test_the_backend_gets_no_credential(proxy):
+    _, port = proxy
+    reply = get(port, "/orders/1", sign_in(port, "alice")[0])
+    assert not {"cookie", "authorization"} & dict(json.loads(reply.text)["headers"]).keys()
+
+
 def test_a_clients_own_header_is_overwritten_or_refused(proxy):
     name, port = proxy
     alice, _ = sign_in(port, "alice")
