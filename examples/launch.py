@@ -123,7 +123,8 @@ def start_nginx(nginx: str, port: int) -> None:
 
 def environment() -> dict[str, str]:
     """Keeps the caller's credentials, proxies and Writ settings from the servers."""
-    return {name: os.environ[name] for name in ("PATH", "HOME") if name in os.environ}
+    names = "PATH", "HOME", "WRIT_DEBUGGABLE"
+    return {name: os.environ[name] for name in names if name in os.environ}
 
 
 def start(

@@ -1,6 +1,7 @@
 //! Process basics: clocks, randomness, panic detection, shutdown and task supervision.
 
 pub mod clock;
+pub mod core_dumps;
 pub mod descriptors;
 pub(crate) mod opaque;
 pub mod panics;
