@@ -47,6 +47,7 @@ pub struct Credentials {
     /// The trusted CA certificates, newest first, as PEM.
     pub ca_pem: String,
     acceptor: TlsAcceptor,
+    http_acceptor: TlsAcceptor,
     connector: TlsConnector,
     anonymous: TlsConnector,
 }
@@ -66,6 +67,11 @@ impl Credentials {
             .with_safe_default_protocol_versions()?
             .with_client_cert_verifier(Arc::new(OwnClient { own: chain.first().cloned(), others }))
             .with_single_cert(chain.clone(), key.clone_key())?;
+        let mut http = ServerConfig::builder_with_provider(provider())
+            .with_safe_default_protocol_versions()?
+            .with_no_client_auth()
+            .with_cert_resolver(server.cert_resolver.clone());
+        http.alpn_protocols = vec![b"http/1.1".to_vec()];
         let client = ClientConfig::builder_with_provider(provider())
             .with_safe_default_protocol_versions()?
             .with_root_certificates(roots);
@@ -75,7 +81,13 @@ impl Credentials {
         client.alpn_protocols = vec![b"h2".to_vec()];
         anonymous.alpn_protocols = vec![b"h2".to_vec()];
         let (acceptor, connector) = (Arc::new(server).into(), Arc::new(client).into());
-        Ok(Self { identity, ca_pem, acceptor, connector, anonymous: Arc::new(anonymous).into() })
+        let (http_acceptor, anonymous) = (Arc::new(http).into(), Arc::new(anonymous).into());
+        Ok(Self { identity, ca_pem, acceptor, http_acceptor, connector, anonymous })
+    }
+
+    /// Returns an acceptor for HTTP/1.1, which asks for no client certificate.
+    pub fn http_acceptor(&self) -> TlsAcceptor {
+        self.http_acceptor.clone()
     }
 
     /// Checks that a client that trusts `ca_pem` would accept this certificate for `name`.

@@ -388,6 +388,9 @@ impl<'a> Cluster<'a> {
     fn writ(&self, host: Host) -> Command {
         let mut command = self.network.command(host, &self.job.binary);
         command.current_dir(&self.job.scratch).env_clear().env("HOME", &self.job.scratch);
+        // The clients speak plain HTTP within the run's own network. The harness reads the nodes'
+        // open files in `/proc`, also without root.
+        command.envs([("WRIT_TLS_ALLOW_PLAINTEXT", "true"), ("WRIT_DEBUGGABLE", "true")]);
         for name in ["PATH", "WRIT_LOG", "RUST_BACKTRACE", "TOKIO_WORKER_THREADS", "PLANTED_BUG"] {
             command.envs(std::env::var_os(name).map(|value| (name, value)));
         }

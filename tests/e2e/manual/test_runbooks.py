@@ -351,7 +351,7 @@ def test_a_cluster_changes_its_profile(book, writer):
     assert users(replica.ready().iam()) == {"ada"}
 
 
-@follows("network: Serve TLS")
+@follows("network: Use your own certificate")
 def test_a_node_serves_tls(book, servers):
     issuer.Host(servers.directory).stop()
     node = book.start(servers.add(), "--tls-cert", {"…": "--init --kek-file kek"})
@@ -439,11 +439,16 @@ def cas(directory):
     return (directory / "ca.pem").read_text().count("BEGIN")
 
 
+TRUST = "network: Trust the cluster's CA"
 # The sections and commands that no test runs, with the reasons.
 EXEMPT = {
     **{
         (INSTALL, step): "test_release.py runs it on a release's files."
         for step in SECTIONS[INSTALL].steps
+    },
+    **{
+        (TRUST, step): "test_default_tls.py runs it in a network namespace."
+        for step in SECTIONS[TRUST].steps
     },
     (
         "keys: On Kubernetes",

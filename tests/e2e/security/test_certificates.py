@@ -58,7 +58,7 @@ def test_renewal_grants_only_a_members_own_identity(servers):
     reply = renew(writer, request)
     # RenewReply.certificate comes first, with a length of two bytes.
     issued = x509.load_der_x509_certificate(reply[3 : 3 + (reply[1] & 127 | reply[2] << 7)])
-    assert names(issued) == [f"node-2.{writer.identity()['cluster_id']}.writ", "writ", "localhost"]
+    assert names(issued) == [f"node-2.{writer.identity()['cluster_id']}.writ", "localhost", "writ"]
     for node, refused, code in [
         (writer, signing_request(ec.generate_private_key(ec.SECP256R1()), ["writ"]), "PERMISSION"),
         (writer, request[:-1] + bytes([request[-1] ^ 1]), "INVALID_ARGUMENT"),

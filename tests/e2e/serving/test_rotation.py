@@ -41,7 +41,9 @@ def test_a_rolling_restart_behind_the_manuals_nginx_fails_no_call(servers):
     paths = "".join(
         f"{name}_temp_path tmp;" for name in ("client_body", "proxy", "fastcgi", "uwsgi", "scgi")
     )
-    lines = lines.replace("listen 7400", f"listen 127.0.0.1:{port}")
+    # Nodes on loopback serve plain HTTP. test_default_tls.py runs these lines with TLS.
+    lines = re.sub(r".*ssl_.*\n", "", lines).replace("https://", "http://")
+    lines = lines.replace("listen 7400 ssl", f"listen 127.0.0.1:{port}")
     (servers.directory / "nginx.conf").write_text(
         f"daemon off; pid nginx.pid; events {{}} http {{ access_log off; {paths}\n{lines} }}"
     )

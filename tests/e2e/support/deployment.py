@@ -31,6 +31,8 @@ AWS_PORT, GRPC_PORT, OPS_PORT = 7400, 7401, 7402
 ACCOUNT = "123456789012"
 # Longer than an election and than it takes to notice that a peer is silent.
 QUORUM_SECONDS = 60
+# A variable, unlike a flag, also suits a release that lacks the setting.
+NODE_ENVIRONMENT = {"WRIT_LOG": "info", "WRIT_TLS_ALLOW_PLAINTEXT": "true"}
 
 
 class Deployment:
@@ -74,7 +76,7 @@ class Deployment:
             "--listen-aws", self.aws(number), "--listen-grpc", self.grpc(number),
             "--listen-ops", f"127.0.0.1:{OPS_PORT}", *flags,
         )  # fmt: skip
-        process = nodes.start(command, self.log(number), {"WRIT_LOG": "info", **environment})
+        process = nodes.start(command, self.log(number), NODE_ENVIRONMENT | environment)
         self.processes.append(process)
         ready = f"http://127.0.0.1:{OPS_PORT}/readyz"
         eventually(

@@ -12,7 +12,7 @@ import requests
 from support import network, nodes
 from support.check_clients import make_api_key, make_user
 from support.cluster import START_SECONDS, answers_200, binary, eventually
-from support.deployment import ACCOUNT, OPS_PORT, Deployment
+from support.deployment import ACCOUNT, NODE_ENVIRONMENT, OPS_PORT, Deployment
 
 REPLICA = 4
 LEASE_SECONDS = 3
@@ -35,7 +35,7 @@ class Regions(Deployment):
             "--listen-ops", OPS, *self.replica_flags, *flags,
         )  # fmt: skip
         self.log(REPLICA).unlink(missing_ok=True)
-        process = nodes.start(command, self.log(REPLICA), {"WRIT_LOG": "info", **environment})
+        process = nodes.start(command, self.log(REPLICA), NODE_ENVIRONMENT | environment)
         self.processes.append(process)
         return self.processes[-1]
 

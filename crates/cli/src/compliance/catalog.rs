@@ -97,7 +97,7 @@ pub(super) const NODE_CONTROLS: &[Control] = &[
         id: "tls",
         requirement: "4.2.1",
         title: "API calls and audit uploads use TLS or loopback",
-        fix: "Set `tls.cert` and `tls.key`, and use https in `audit_delivery.url`.",
+        fix: "Remove `tls.allow_plaintext`, and use https in `audit_delivery.url`.",
     },
     Control {
         id: "idle-timeout",

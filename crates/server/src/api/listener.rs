@@ -33,8 +33,7 @@ pub use self::proxies::Proxies;
 pub(crate) use self::proxies::{FORWARDED_FOR, Sender};
 pub(crate) use self::streamed::StreamedBody;
 use crate::{
-    crypto::server_certificate::ServerCertificate, observability::metrics::Count,
-    runtime::shutdown::Stop,
+    crypto::server_certificate::Certificate, observability::metrics::Count, runtime::shutdown::Stop,
 };
 
 /// What clients may take up.
@@ -88,7 +87,7 @@ const EVICT_EVERY: Duration = Duration::from_secs(1);
 #[derive(Default)]
 pub struct Transport {
     /// The certificate for TLS; `None` for plain HTTP.
-    pub certificate: Option<Arc<ServerCertificate>>,
+    pub certificate: Option<Certificate>,
     /// The proxies whose forwarding headers count. They have no per-address connection cap.
     pub proxies: Proxies,
 }

@@ -63,6 +63,8 @@ pub struct Cluster {
     pub(crate) followers: super::fleet::Followers,
     /// The lifetime of the certificates that this node issues.
     pub(crate) certificate_lifetime_s: u64,
+    /// The host names in the certificates that this node issues to read replicas.
+    pub(crate) replica_names: Vec<config::HostName>,
     /// The issuers that this node's analyses take for shared.
     pub(crate) shared_issuers: policy::issuers::SharedIssuers,
     /// The ways in that the `[gateways]` table opens. A reload replaces them.
@@ -103,6 +105,7 @@ impl Cluster {
         Self {
             core,
             certificate_lifetime_s: config::Cluster::default().certificate_lifetime_s,
+            replica_names: Vec::new(),
             shared_issuers: policy::issuers::SharedIssuers::default(),
             openings: watch::Sender::default(),
             saved_credentials: watch::Sender::new(control.tls().current()),

@@ -188,7 +188,7 @@ async fn serve(
     let audit = audit.map(Arc::new);
     let cluster = Cluster::new(core.clone(), control.clone(), home, &config.data_dir);
     let cluster = configure(cluster, (config, &listeners), kek.clone(), archive);
-    let renewer = Renewer::start(&cluster, kek.clone(), discovery.clone()).await;
+    let renewer = Renewer::start(&cluster, config, kek.clone(), discovery.clone()).await;
     let (stopper, stop) = shutdown::pair();
     let mut tasks = background::spawn(&cluster, kek.clone(), config, &store.handle(), &stop);
     background::spawn_for_host(&mut tasks, &cluster, (config, listeners.host), &stop);
@@ -252,6 +252,7 @@ fn configure(
 ) -> Arc<Cluster> {
     cluster.grpc_listener = listeners.grpc_address().unwrap_or(config.listen.grpc);
     cluster.certificate_lifetime_s = config.cluster.certificate_lifetime_s;
+    cluster.replica_names.clone_from(&config.tls.replica_names);
     cluster.shared_issuers = config.web_identity.shared().unwrap_or_default();
     (cluster.keks, cluster.archive) = (keks, archive);
     Arc::new(cluster)

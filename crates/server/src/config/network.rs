@@ -1,19 +1,9 @@
-//! The settings for TLS, proxies and connections of the AWS listener.
+//! The settings for proxies and connections of the AWS listener.
 
-use std::{net::IpAddr, path::PathBuf, str::FromStr};
+use std::{net::IpAddr, str::FromStr};
 
 use ipnet::IpNet;
 use serde::{Deserialize, Serialize};
-
-/// TLS for the AWS listener: both files or neither.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default, deny_unknown_fields)]
-pub struct Tls {
-    /// The certificate chain, PEM.
-    pub cert: Option<PathBuf>,
-    /// The private key, PEM.
-    pub key: Option<PathBuf>,
-}
 
 /// HTTP connections.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -1,11 +1,14 @@
 //! Builds and reads the certificate chains of nodes.
 
+use std::{collections::BTreeSet, net::IpAddr};
+
 use model::Timestamp;
 use rpc::{node_tls::certificates, peer::Fingerprint};
 use wire::v1;
+use x509_parser::extensions::GeneralName;
 
 use super::pki::{BACKDATED_SECS, to_pem};
-use crate::config::CERTIFICATE_LIFETIME_S_MAX;
+use crate::config::{CERTIFICATE_LIFETIME_S_MAX, HostName};
 
 /// The current CA certificate (DER) and its links to earlier CAs.
 #[derive(Clone, Copy)]
@@ -57,6 +60,25 @@ pub(crate) fn same_key(one: &[u8], other: &[u8]) -> bool {
 /// Returns true if `ca` issued the first certificate of a chain that [`Lineage`] built.
 pub(crate) fn is_issued_by(chain_pem: &str, ca: &[u8]) -> bool {
     certificates(chain_pem).get(1).is_some_and(|issuer| same_key(issuer, ca))
+}
+
+/// Returns the host names in the first certificate of a chain.
+pub(crate) fn host_names(chain_pem: &str) -> BTreeSet<HostName> {
+    let host = |name: &GeneralName<'_>| {
+        if let GeneralName::IPAddress(bytes) = *name {
+            let v4 = <[u8; 4]>::try_from(bytes).map(IpAddr::from);
+            let address = v4.or_else(|_| <[u8; 16]>::try_from(bytes).map(IpAddr::from));
+            return address.ok().map(HostName::from);
+        }
+        let GeneralName::DNSName(name) = name else { return None };
+        name.parse().ok()
+    };
+    let read = |der: &[u8]| {
+        let (_, certificate) = x509_parser::parse_x509_certificate(der).ok()?;
+        let names = certificate.subject_alternative_name().ok()??;
+        Some(names.value.general_names.iter().filter_map(host).collect())
+    };
+    certificates(chain_pem).first().and_then(|der| read(der)).unwrap_or_default()
 }
 
 /// The validity period of a certificate from the cluster's CA, in Unix seconds.
@@ -142,7 +164,7 @@ mod tests {
     fn no_lifetime_is_left_outside_the_validity_period() {
         let (at, request) = (Timestamp::from_secs, NodeKey::create().unwrap().request().unwrap());
         let ca = Authority::create("c", at(100_000)).unwrap();
-        let terms = Terms { role: node::Role::Writer, lifetime_s: 10 };
+        let terms = Terms { role: node::Role::Writer, lifetime_s: 10, replica_names: &[] };
         let validity =
             Validity::of(&to_pem(&ca.issue(&request, 1, "c", at(100_000), terms).unwrap()));
         let left = [0, 100_000, 100_004, 100_011].map(|secs| validity.percent_left(at(secs)));

@@ -1,11 +1,14 @@
 //! The cluster's certificate authority, nodes' certificates, and what the key-encryption key seals.
 //!
-//! **Invariants.** A node's certificate says what the authority decided: of a signing request only
-//! the public key is used, once its signature proved that the requester holds the private key.
+//! **Invariants.** The authority certifies a request's key once the signature has proved that the
+//! requester holds it. A writer also gets the host names that it requests. A replica never does,
+//! because it could then pose as a writer to clients.
 //! Sealed things are bound to what they are and to their cluster: a data key does not open as the
 //! authority's key, nor as another data key. Private keys show in no `Debug` and no error.
 //!
 //! **Must not know:** where sealed things are kept, who may ask for a certificate.
+
+use std::collections::BTreeSet;
 
 use aes_gcm_siv::{
     Aes256GcmSiv, KeyInit as _, Nonce,
@@ -17,7 +20,7 @@ use node::Role;
 use rcgen::{
     BasicConstraints, CertificateParams, CertificateSigningRequestParams, CertifiedIssuer, DnType,
     ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair, KeyUsagePurpose, PKCS_ECDSA_P256_SHA256,
-    PublicKeyData as _, SerialNumber,
+    PublicKeyData as _, SanType, SerialNumber,
 };
 use rpc::{
     peer::Fingerprint,
@@ -27,7 +30,7 @@ use thiserror::Error;
 use wire::v1;
 use zeroize::Zeroizing;
 
-use crate::runtime::random;
+use crate::{config::HostName, runtime::random};
 
 /// The longest signing request that is read, in bytes.
 pub const CERTIFICATE_REQUEST_BYTES_MAX: usize = 4096;
@@ -200,10 +203,12 @@ fn unhex(text: &str) -> Option<Vec<u8>> {
     pairs.iter().map(|[high, low]| Some(digit(*high)? << 4 | digit(*low)?)).collect()
 }
 
-/// The role and the lifetime that a node certificate grants.
-pub(crate) struct Terms {
+/// The role, the lifetime and the names that a node certificate grants.
+pub(crate) struct Terms<'a> {
     pub(crate) role: Role,
     pub(crate) lifetime_s: u64,
+    /// The host names for a replica.
+    pub(crate) replica_names: &'a [HostName],
 }
 
 /// The cluster's certificate authority.
@@ -272,23 +277,30 @@ impl Authority {
         cluster_id: &str,
         now: Timestamp,
     ) -> Result<Vec<u8>, Error> {
-        let terms = Terms { role: Role::Replica, lifetime_s: LONG_LIFETIME_SECS };
+        let terms =
+            Terms { role: Role::Replica, lifetime_s: LONG_LIFETIME_SECS, replica_names: &[] };
         self.issue(request, node, cluster_id, now, terms)
     }
 
-    /// As [`Self::sign`], with a chosen role and lifetime.
+    /// As [`Self::sign`], with chosen terms. A writer gets the host names in its request.
     pub(crate) fn issue(
         &self,
         request: &[u8],
         node: u32,
         cluster_id: &str,
         now: Timestamp,
-        Terms { role, lifetime_s }: Terms,
+        Terms { role, lifetime_s, replica_names }: Terms<'_>,
     ) -> Result<Vec<u8>, Error> {
         let request = verified(request)?;
         let own_name = tls::node_name(node, cluster_id);
         let wrong = unusable("node's new certificate");
-        let mut names = [own_name.as_str(), tls::ANY_NODE, "localhost"].map(str::to_owned).to_vec();
+        let mut hosts: BTreeSet<_> = HostName::of_every_node().collect();
+        match role {
+            Role::Writer => hosts.extend(request.params.subject_alt_names.iter().filter_map(host)),
+            Role::Replica => hosts.extend(replica_names.iter().cloned()),
+        }
+        let mut names = vec![own_name.clone()];
+        names.extend(hosts.iter().map(|host| host.as_str().to_owned()));
         names.extend((role == Role::Writer).then(|| tls::ANY_WRITER.to_owned()));
         let named = CertificateParams::new(names).map_err(&wrong)?;
         let mut params = params(&own_name, now, lifetime_s);
@@ -300,6 +312,14 @@ impl Authority {
         let signed = params.signed_by(&request.public_key, &self.issuer).map_err(&wrong)?;
         Ok(signed.der().to_vec())
     }
+}
+
+fn host(name: &SanType) -> Option<HostName> {
+    if let SanType::IpAddress(address) = name {
+        return Some((*address).into());
+    }
+    let SanType::DnsName(name) = name else { return None };
+    name.as_str().parse().ok()
 }
 
 /// Returns the fingerprint of the key that signed a request.
@@ -380,7 +400,13 @@ impl NodeKey {
     /// # Errors
     /// When the system has no randomness.
     pub fn request(&self) -> Result<Vec<u8>, Error> {
-        let request = CertificateParams::default().serialize_request(&self.0);
+        self.request_for(&BTreeSet::new())
+    }
+
+    /// As [`Self::request`], with the host names that the node wants.
+    pub(crate) fn request_for(&self, names: &BTreeSet<HostName>) -> Result<Vec<u8>, Error> {
+        let names: Vec<_> = names.iter().map(|name| name.as_str().to_owned()).collect();
+        let request = CertificateParams::new(names).and_then(|it| it.serialize_request(&self.0));
         Ok(request.map_err(unusable("certificate request"))?.der().to_vec())
     }
 
@@ -482,7 +508,8 @@ mod tests {
     fn names_and_uses_that_a_request_asks_for_are_not_granted() {
         let authority = Authority::create("c1", now()).unwrap();
         let key = KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256).unwrap();
-        let mut greedy = CertificateParams::new(["node-1.c1.writ".to_owned()]).unwrap();
+        let mut greedy =
+            CertificateParams::new(["node-1.c1.writ", "iam.test"].map(str::to_owned)).unwrap();
         greedy.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         let request = greedy.serialize_request(&key).unwrap();
         let certificate = authority.sign(request.der(), 9, "c1", now()).unwrap();
@@ -490,12 +517,33 @@ mod tests {
         let names = certificate.subject_alternative_name().unwrap().unwrap();
         let names: Vec<String> =
             names.value.general_names.iter().map(ToString::to_string).collect();
-        let own = "DNSName(node-9.c1.writ)".to_owned();
-        assert_eq!(names, [own, "DNSName(writ)".to_owned(), "DNSName(localhost)".to_owned()]);
+        assert_eq!(names[0], "DNSName(node-9.c1.writ)");
+        assert!(names[1..3].iter().all(|name| name.starts_with("IPAddress(")), "{names:?}");
+        assert_eq!(names[3..], ["DNSName(localhost)", "DNSName(writ)"]);
         assert!(!certificate.is_ca());
         let uses = certificate.extended_key_usage().unwrap().unwrap().value;
         assert!(uses.client_auth && uses.server_auth && !uses.any);
         assert!(certificate.validity.not_before.timestamp() < 1_790_000_000);
+    }
+
+    #[test]
+    fn a_writer_gets_the_host_names_that_it_requests_but_no_name_of_another_node() {
+        let authority = Authority::create("c1", now()).unwrap();
+        let key = KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256).unwrap();
+        let wanted = ["node-1.c1.writ", "*.c1.writ", "iam.test", "10.0.0.1"].map(str::to_owned);
+        let request = CertificateParams::new(wanted).unwrap().serialize_request(&key).unwrap();
+        let replica_names = &["checks.test".parse().unwrap()];
+        for (role, granted) in
+            [(Role::Writer, &["iam.test", "10.0.0.1"][..]), (Role::Replica, &["checks.test"])]
+        {
+            let terms = Terms { role, lifetime_s: 10, replica_names };
+            let certificate = authority.issue(request.der(), 9, "c1", now(), terms).unwrap();
+            let granted = granted.iter().map(|name| name.parse().unwrap());
+            let expected = HostName::of_every_node().chain(granted).collect();
+            assert_eq!(crate::crypto::chain::host_names(&to_pem(&certificate)), expected);
+            let text = String::from_utf8_lossy(&certificate);
+            assert!(!text.contains("node-1.") && !text.contains("*.c1"));
+        }
     }
 
     #[test]

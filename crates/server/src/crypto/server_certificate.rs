@@ -1,15 +1,16 @@
-//! The TLS certificate of the AWS listener, reloaded when its files change.
+//! The TLS certificate of the AWS listener: the node's own, or one from the operator's files.
 //!
-//! **Invariants.** The listener always has a certificate with its matching key. If the new files
-//! are unusable, for example in the middle of a renewal, the old pair stays in use.
+//! **Invariants.** A certificate always has its matching key. If changed files are unusable, for
+//! example in the middle of a renewal, the old pair stays in use.
 
 use std::{
     path::{Path, PathBuf},
-    sync::{Arc, PoisonError, RwLock},
+    sync::{Arc, OnceLock, PoisonError, RwLock},
     time::Duration,
 };
 
 use model::Secret;
+use rpc::node_tls::NodeTls;
 use rustls::{
     ServerConfig,
     pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject as _},
@@ -28,6 +29,25 @@ const POLL_EVERY: Duration = Duration::from_secs(1);
 pub struct CertificateError {
     path: PathBuf,
     cause: String,
+}
+
+/// The source of a listener's certificate.
+#[derive(Clone)]
+pub enum Certificate {
+    /// The operator's files.
+    Files(Arc<ServerCertificate>),
+    /// The node certificate, which is known once the node has started or joined.
+    Node(Arc<OnceLock<NodeTls>>),
+}
+
+impl Certificate {
+    /// Returns an acceptor with the current certificate, or `None` if the node has none yet.
+    pub fn acceptor(&self) -> Option<TlsAcceptor> {
+        match self {
+            Self::Files(files) => Some(files.acceptor()),
+            Self::Node(tls) => Some(tls.get()?.current().http_acceptor()),
+        }
+    }
 }
 
 /// A certificate chain and its key, from two PEM files.

@@ -73,7 +73,7 @@ impl SignIn {
         audit: Option<Arc<Audit>>,
         config: &Config,
     ) -> Self {
-        let scheme = if config.tls.cert.is_some() { "https" } else { "http" };
+        let scheme = if config.serves_tls() { "https" } else { "http" };
         let origin = match &config.console.url {
             Some(url) => url.trim_end_matches('/').to_owned(),
             None => format!("{scheme}://{}", config.aws_address()),

@@ -16,12 +16,16 @@ use http_body_util::{Either, Full};
 use hyper::{body::Incoming, server::conn::http1, service::service_fn};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use tokio::{
-    io::{AsyncRead, AsyncWrite, AsyncWriteExt as _, ReadBuf},
+    io::{AsyncBufReadExt as _, AsyncRead, AsyncWrite, AsyncWriteExt as _, BufReader, ReadBuf},
     time::{sleep, timeout},
 };
+use tokio_rustls::server::TlsStream;
 
 use super::{Client, Handler, Shared, StreamedBody};
-use crate::runtime::{random, shutdown::Stop};
+use crate::{
+    crypto::server_certificate::Certificate,
+    runtime::{random, shutdown::Stop},
+};
 
 /// After a refusal, the node discards input for this long. Closing a socket with unread input
 /// resets the connection, and a client that is still sending would never see the refusal.
@@ -50,7 +54,7 @@ pub(super) async fn serve(
     let Some(certificate) = &shared.transport.certificate else {
         return serve_http(stream, client, &shared, stop).await;
     };
-    let handshake = timeout(shared.limits.head_within, certificate.acceptor().accept(stream));
+    let handshake = timeout(shared.limits.head_within, handshake(stream, certificate));
     let stream = tokio::select! {
         stream = handshake => stream.unwrap_or_else(|elapsed| Err(elapsed.into())),
         () = stop.stopped() => return,
@@ -59,6 +63,26 @@ pub(super) async fn serve(
         Ok(stream) => serve_http(stream, Client { secure: true, ..client }, &shared, stop).await,
         Err(error) => tracing::debug!(%error, "a TLS handshake failed"),
     }
+}
+
+/// A client that sends plain HTTP gets an error that it can read. The node runs no such request.
+async fn handshake<S: AsyncRead + AsyncWrite + Unpin>(
+    stream: S,
+    certificate: &Certificate,
+) -> io::Result<TlsStream<BufReader<S>>> {
+    // Larger reads bypass the buffer.
+    let mut stream = BufReader::with_capacity(1, stream);
+    // An HTTP method begins with a letter, and no TLS record does.
+    if stream.fill_buf().await?.first().is_some_and(u8::is_ascii_alphabetic) {
+        let error = ApiError::invalid_input("This port serves TLS: use an https:// URL");
+        stream.write_all(refusal(StatusCode::BAD_REQUEST, &error).as_bytes()).await?;
+        stream.shutdown().await?;
+        let _client_is_gone =
+            timeout(LINGER, tokio::io::copy(&mut stream, &mut tokio::io::sink())).await;
+        return Err(io::Error::other("the client sent plain HTTP"));
+    }
+    let acceptor = certificate.acceptor();
+    acceptor.ok_or_else(|| io::Error::other("the node is starting"))?.accept(stream).await
 }
 
 async fn serve_http(
@@ -174,9 +198,14 @@ fn head_refusal(bytes_max: usize) -> String {
     );
     let error =
         ApiError { code: "RequestHeaderSectionTooLarge", ..ApiError::invalid_input(message) };
-    let body = error_response(Service::Iam, &error, &random::uuid());
+    refusal(StatusCode::REQUEST_HEADER_FIELDS_TOO_LARGE, &error)
+}
+
+/// Returns a whole reply, for a request that hyper does not pass on.
+fn refusal(status: StatusCode, error: &ApiError) -> String {
+    let body = error_response(Service::Iam, error, &random::uuid());
     format!(
-        "HTTP/1.1 431 Request Header Fields Too Large\r\nconnection: close\r\n\
+        "HTTP/1.1 {status}\r\nconnection: close\r\n\
          content-type: text/xml\r\ncontent-length: {}\r\n\r\n{body}",
         body.len()
     )

@@ -35,7 +35,7 @@ pub(crate) fn issue(
         return Err(CaError::Fenced);
     }
     let (now, lifetime_s) = (clock::wall(), cluster.certificate_lifetime_s);
-    let terms = pki::Terms { role: member.role, lifetime_s };
+    let terms = pki::Terms { role: member.role, lifetime_s, replica_names: &cluster.replica_names };
     let certificate = authority(state, kek)?
         .issue(request, member.node.0, state.cluster_id(), now, terms)
         .map_err(|error| CaError::Crypto(error.to_string()))?;

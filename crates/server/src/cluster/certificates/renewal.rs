@@ -4,6 +4,7 @@
 //! brings back an earlier CA. The node verifies a certificate before it uses it.
 
 use std::{
+    collections::BTreeSet,
     sync::{Arc, Mutex, PoisonError},
     time::Duration,
 };
@@ -25,8 +26,9 @@ use wire::v1;
 
 use crate::{
     cluster::{Cluster, discovery::Discovery, writer_client::reason},
+    config::{self, Config, HostName},
     crypto::{
-        chain::{Lineage, Validity, is_issued_by, same_key},
+        chain::{Lineage, Validity, host_names, is_issued_by, same_key},
         kek::Keks,
         pki::{self, NodeKey},
     },
@@ -61,6 +63,11 @@ pub(crate) struct Renewer {
     cluster: Arc<Cluster>,
     kek: Option<Arc<Keks>>,
     discovery: Option<Arc<Discovery>>,
+    /// The host names that this node requests.
+    names: BTreeSet<HostName>,
+    /// The certificate with which a replica started, if its AWS listener serves it. The replica
+    /// replaces it at once, because only the writers know whether its names have changed.
+    chain_at_start: Option<String>,
     parsed: Mutex<Option<Arc<Parsed>>>,
 }
 
@@ -69,16 +76,22 @@ struct Parsed {
     own: Arc<Credentials>,
     validity: Validity,
     is_from_newest_ca: bool,
+    has_other_names: bool,
 }
 
 impl Renewer {
-    /// Lets a writer replace an expired certificate before its listeners start.
+    /// Lets a writer replace an expired certificate, or one with other names, before it serves.
     pub(crate) async fn start(
         cluster: &Arc<Cluster>,
+        config: &Config,
         kek: Option<Arc<Keks>>,
         discovery: Option<Arc<Discovery>>,
     ) -> Self {
-        let this = Self { cluster: cluster.clone(), kek, discovery, parsed: Mutex::default() };
+        let is_served = config.serves_tls() && config.tls.cert.is_none();
+        let chain_at_start = (is_served && config.node.role == config::Role::Replica)
+            .then(|| cluster.tls().current().identity.chain_pem.clone());
+        let (names, parsed) = (config.host_names(), Mutex::default());
+        let this = Self { cluster: cluster.clone(), kek, discovery, names, chain_at_start, parsed };
         this.follow_control_state();
         if this.is_due() {
             let _retried_by_run = this.renew_locally();
@@ -134,18 +147,24 @@ impl Renewer {
         Arc::clone(parsed.get_or_insert_with(|| {
             let validity = Validity::of(&own.identity.chain_pem);
             let is_from_newest_ca = is_issued_by(&own.identity.chain_pem, &newest_ca(&own));
-            Arc::new(Parsed { own, validity, is_from_newest_ca })
+            let has_other_names = self.cluster.local.role == config::Role::Writer
+                && host_names(&own.identity.chain_pem) != self.names;
+            Arc::new(Parsed { own, validity, is_from_newest_ca, has_other_names })
         }))
     }
 
     fn is_due(&self) -> bool {
         let (rules, now) = (self.cluster.rules(), clock::wall());
-        let Parsed { validity, is_from_newest_ca, .. } = *self.current();
+        let Parsed { ref own, validity, is_from_newest_ca, has_other_names } = *self.current();
+        if has_other_names {
+            return true;
+        }
         if rules.0.ca_history().is_some_and(|history| now.ms() < history.reissue_ms) {
             return validity.percent_left(now) <= DELAYED_RENEW_AT_PERCENT;
         }
         validity.percent_left(now) <= RENEW_AT_PERCENT
             || !is_from_newest_ca
+            || self.chain_at_start.as_ref() == Some(&own.identity.chain_pem)
             || (!validity.is_short_lived() && rules.0.check_floor().is_ok())
     }
 
@@ -231,7 +250,7 @@ impl Renewer {
     }
 
     fn request(&self) -> Result<Vec<u8>, pki::Error> {
-        NodeKey::from_pem(&self.cluster.local.identity.key_pem)?.request()
+        NodeKey::from_pem(&self.cluster.local.identity.key_pem)?.request_for(&self.names)
     }
 
     fn install(&self, reply: &v1::RenewReply) -> Result<(), Error> {
@@ -243,8 +262,15 @@ impl Renewer {
         // INVARIANT: only this node's newest CA and its successors pass the first check.
         renewed.verify(&pki::to_pem(&newest_ca(&own)), &name)?;
         renewed.verify(&pki::to_pem(lineage.current), &name)?;
+        let names = host_names(&renewed.identity.chain_pem);
         self.cluster.tls().replace(renewed);
         tracing::info!("renewed the node certificate");
+        if self.chain_at_start.is_some() && names == HostName::of_every_node().collect() {
+            tracing::warn!(
+                "HTTPS clients on other machines cannot verify this replica: set \
+                 `tls.replica_names` on the writers, and restart it"
+            );
+        }
         Ok(())
     }
 

@@ -146,7 +146,7 @@ fn enroll(
     let (node, cluster_id) = (control.restored_node(&data)?.0, control.cluster_id().to_owned());
     let (authority, key) = (Authority::create(&cluster_id, now)?, NodeKey::create()?);
     let lifetime_s = config::Cluster::default().certificate_lifetime_s;
-    let terms = pki::Terms { role: node::Role::Writer, lifetime_s };
+    let terms = pki::Terms { role: node::Role::Writer, lifetime_s, replica_names: &[] };
     let certificate = authority.issue(&key.request()?, node, &cluster_id, now, terms)?;
     let replacement = Replacement {
         ca_certificate: authority.certificate().to_vec(),

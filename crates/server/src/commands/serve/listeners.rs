@@ -25,7 +25,7 @@ use crate::{
     authn::federation::Federation,
     authz::checks::Checks,
     config::Config,
-    crypto::server_certificate::ServerCertificate,
+    crypto::server_certificate::{Certificate, ServerCertificate},
     engine::handle::Core,
     observability::metrics::{Listener, Metrics},
     runtime::{
@@ -52,7 +52,7 @@ pub(super) struct Listeners {
 struct HttpPorts {
     aws: Option<Arc<TcpListener>>,
     unix: Option<Arc<UnixPort>>,
-    certificate: Option<Arc<ServerCertificate>>,
+    certificate: Option<Certificate>,
     limits: Limits,
 }
 
@@ -88,9 +88,7 @@ impl Listeners {
         };
         let budget = Budget::of(limit).ok_or(ServerError::Descriptors(limit))?;
         tracing::info!(open_files = limit, caps = ?budget, "set the connection caps");
-        let files = config.tls.cert.as_ref().zip(config.tls.key.as_ref());
-        let certificate = files.map(|(cert, key)| ServerCertificate::open(cert, key).map(Arc::new));
-        let certificate = certificate.transpose()?;
+        let certificate = certificate(config)?;
         let bind = async |address| {
             TcpListener::bind(address).await.map_err(|error| ServerError::Listen(address, error))
         };
@@ -153,15 +151,23 @@ impl Listeners {
         stop: &Stop,
     ) -> Clients {
         let limits = self.http.limits;
+        let files = match &self.http.certificate {
+            Some(Certificate::Files(files)) => Some(files.clone()),
+            Some(Certificate::Node(tls)) => {
+                tls.get_or_init(|| started.cluster.tls().clone());
+                None
+            }
+            None => None,
+        };
         let services =
             Services::start(tasks, started, federation, (config, self.host), limits, stop);
-        let (console, resources) = services.console(config, limits, self.http.certificate.clone());
+        let (console, resources) = services.console(config, limits, files.clone());
         let router = services.grpc(config, resources.clone());
         let grpc = router::serve(self.grpc, router, self.budget.grpc, stop.clone());
         tasks.spawn("gRPC listener", async { grpc.await.map_err(ServerError::Grpc) });
 
-        if let Some(certificate) = self.http.certificate.clone() {
-            tasks.spawn("TLS certificate", done(certificate.watch(stop.clone())));
+        if let Some(files) = files {
+            tasks.spawn("TLS certificate", done(files.watch(stop.clone())));
         }
         let routes = Arc::new(services.http(console, resources));
         let handlers = (routes.clone(), Arc::new(CheckRoutes(routes)));
@@ -193,6 +199,22 @@ impl Clients {
             Err(_) => self.task.await,
         }
     }
+}
+
+/// Returns the AWS listener's certificate, or `None` for plain HTTP.
+fn certificate(config: &Config) -> Result<Option<Certificate>, ServerError> {
+    if let (Some(cert), Some(key)) = (&config.tls.cert, &config.tls.key) {
+        return Ok(Some(Certificate::Files(Arc::new(ServerCertificate::open(cert, key)?))));
+    }
+    let address = config.listen.aws;
+    if config.serves_tls() {
+        tracing::info!(%address, "serving TLS with a certificate from the cluster's CA");
+        return Ok(Some(Certificate::Node(Arc::default())));
+    }
+    if config.exposes_plaintext() {
+        tracing::warn!(%address, "`tls.allow_plaintext` is set: secrets travel over plain HTTP");
+    }
+    Ok(None)
 }
 
 fn http_limits(config: &Config, connections_max: usize) -> Limits {

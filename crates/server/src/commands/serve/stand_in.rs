@@ -19,7 +19,7 @@ use crate::{
         ops::Ops,
         unfit::Refusing,
     },
-    crypto::server_certificate::ServerCertificate,
+    crypto::server_certificate::Certificate,
     engine::{handle::Core, vitals::Stall},
     observability::metrics::{Count, Metrics},
     runtime::shutdown,
@@ -32,7 +32,7 @@ const CONNECTIONS_MAX: usize = 16;
 #[derive(Clone)]
 pub(super) struct StandIn {
     pub(super) aws: Weak<TcpListener>,
-    pub(super) certificate: Option<Arc<ServerCertificate>>,
+    pub(super) certificate: Option<Certificate>,
     pub(super) ops: Weak<TcpListener>,
     pub(super) metrics: Arc<Metrics>,
     pub(super) core: Core,

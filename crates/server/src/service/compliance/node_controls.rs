@@ -24,7 +24,7 @@ const ANSWER_BYTES_MAX: usize = 4096;
 /// Returns the controls that do not change while the node runs.
 pub(crate) fn configured(config: &Config) -> v1::NodeControls {
     v1::NodeControls {
-        plaintext: config.tls.cert.is_none() && !config.listen.aws.ip().is_loopback(),
+        plaintext: config.exposes_plaintext(),
         idle_timeout_s: config.console.idle_timeout_s,
         lockout_failures: config.console.lockout_failures as u64,
         lockout_s: config.console.lockout_s,
