@@ -24,6 +24,8 @@ x-node: &node
 x-settings: &settings
   WRIT_BOOTSTRAP_SEEDS: writer-1:7401,writer-2:7401,writer-3:7401
   WRIT_BOOTSTRAP_SECRET_FILE: /etc/writ/bootstrap/secret
+  # No request leaves this machine, because all ports are published on loopback.
+  WRIT_TLS_ALLOW_PLAINTEXT: "true"
   WRIT_TRUSTED_PROXIES: ${WRIT_SUBNET:-172.29.74}.2/32
   # A stopping node serves on until the balancer's probe has seen that it is not ready.
   WRIT_HEALTH_DRAIN_MS: "5000"

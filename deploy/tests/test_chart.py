@@ -32,6 +32,7 @@ APART = (
     "--set writers.spread.zones=DoNotSchedule,writers.spread.hosts=DoNotSchedule,"
     "replicas.spread.hosts=DoNotSchedule"
 )
+PLAINTEXT = "--set tls.allowPlaintext=true"
 REPLICAS = re.compile("(Deployment|StatefulSet)/writ-replica")
 
 
@@ -72,6 +73,32 @@ def test_the_seeds_are_the_addresses_that_the_writers_advertise():
 
 def test_replicas_do_not_get_the_kek():
     assert "kek" not in str(render(EVERYTHING)["Deployment/writ-replica"]).lower()
+
+
+def test_only_the_writers_certificates_have_the_names_for_writes():
+    objects = render("--set tls.names={iam.example.com},tls.replicaNames={checks.example.com} -n a")
+    writer = environment(objects["StatefulSet/writ-writer"])
+    names, replicas = (set(writer[f"WRIT_TLS_{it}NAMES"].split(",")) for it in ("", "REPLICA_"))
+    assert {"writ.a.svc.cluster.local", "writ.a.svc", "iam.example.com"} <= names - replicas
+    assert "writ-read.a.svc.cluster.local" in names & replicas
+    assert {"checks.example.com", "*.writ-replica-peers.a.svc.cluster.local"} <= replicas
+    assert "NAMES" not in str(objects["Deployment/writ-replica"])
+
+
+@pytest.mark.parametrize(("options", "value"), [("", "false"), (PLAINTEXT, "true")])
+def test_pods_serve_plain_http_only_on_request(options, value):
+    objects = render(options)
+    for workload in objects["StatefulSet/writ-writer"], objects["Deployment/writ-replica"]:
+        assert environment(workload)["WRIT_TLS_ALLOW_PLAINTEXT"] == value
+
+
+def test_an_upgrade_changes_to_tls_only_in_a_step_of_its_own(chart, released):
+    set_live(chart, render(chart=released))
+    with pytest.raises(AssertionError, match=r"set tls\.allowPlaintext=true"):
+        render("--is-upgrade", chart=chart)
+    render("--is-upgrade --set tls.existingSecret=own", chart=chart)
+    set_live(chart, render(f"--is-upgrade {PLAINTEXT}", chart=chart))
+    render("--is-upgrade", chart=chart)
 
 
 def test_a_generated_kek_has_32_random_bytes():
@@ -123,8 +150,6 @@ def test_the_longest_release_name_gives_valid_object_names(options):
         ("writers.removedDownTo=1", "raise it to 3"),
         ("replicas.leaseMs=60000", "replicas.leaseMs must be shorter"),
         ("profile.leaseMs=10000,replicas.evictAfterSeconds=10", "profile.leaseMs must be shorter"),
-        ("writers.service.type=LoadBalancer", "plain HTTP"),
-        ("replicas.service.type=LoadBalancer", "plain HTTP"),
         ("ingress.enabled=true,ingress.host=iam.example.com", "plain HTTP"),
         ("ingress.enabled=true", "needs ingress.host"),
         ("writers.service.loadBalancerSourceRanges={10.0.0.0/8}", "needs the type"),
@@ -159,8 +184,7 @@ def test_bad_values_are_refused(values, message):
         "writers.count=1",
         "replicas.leaseMs=59999",
         "replicas.leaseMs=60000,replicas.evictAfterSeconds=0",
-        "writers.service.type=LoadBalancer,tls.allowPlaintext=true",
-        "writers.service.type=LoadBalancer,extraEnv[0].name=WRIT_TLS_CERT",
+        "writers.service.type=LoadBalancer",
         f"{STATIC},profile.staticFor=unlimited",
         f"{STATIC},profile.staticFor=1h30m",
         f"{STATIC},writers.count=0,seeds={{a:1}},bootstrap.existingSecret=b",
@@ -310,14 +334,16 @@ def test_a_required_spread_demands_enough_zones_and_machines(options, writers, r
 @pytest.mark.parametrize("released", ["55342988", "5e397654", "74595422"], indirect=True)
 def test_an_upgrade_demands_no_zone_that_the_release_did_without(chart, released):
     set_live(chart, render(APART, chart=released))
-    upgraded = render(f"--is-upgrade {APART}", chart=chart)
+    upgraded = render(f"--is-upgrade {PLAINTEXT} {APART}", chart=chart)
     assert not min_domains(upgraded["StatefulSet/writ-writer"])
     assert not min_domains(upgraded["Deployment/writ-replica"])
-    asked = render(f"--is-upgrade {APART},writers.spread.minZones=3", chart=chart)
+    asked = render(f"--is-upgrade {PLAINTEXT} {APART},writers.spread.minZones=3", chart=chart)
     assert min_domains(asked["StatefulSet/writ-writer"]) == {"zone": 3}
     for live in render(APART), render(chart=released):
         set_live(chart, live)
-        writers = render(f"--is-upgrade {APART}", chart=chart)["StatefulSet/writ-writer"]
+        writers = render(f"--is-upgrade {PLAINTEXT} {APART}", chart=chart)[
+            "StatefulSet/writ-writer"
+        ]
         assert min_domains(writers) == {"zone": 3, "hostname": 3}
 
 
@@ -430,11 +456,15 @@ def test_no_kek_is_generated_for_existing_data(chart):
     ],
     indirect=["released"],
 )
-def test_values_reused_from_the_release_change_only_the_version(chart, released, options):
+def test_values_reused_from_the_release_change_only_the_version_and_tls(chart, released, options):
     before = render(options, chart=released)
     set_live(chart, before)
     shutil.copy(released / "values.yaml", chart)
-    after = render(f"--is-upgrade {options}", chart=chart)
+    after = render(f"--is-upgrade {PLAINTEXT} {options}", chart=chart)
+    for each in after.values():
+        if each["kind"] in ("StatefulSet", "Deployment"):
+            node = pod(each)["containers"][0]
+            node["env"] = [it for it in node["env"] if not it["name"].startswith("WRIT_TLS_")]
     assert before.keys() == after.keys()
     for name, old in before.items():
         spec = json.loads(json.dumps(old.get("spec")).replace(RELEASED_VERSION, VERSION))

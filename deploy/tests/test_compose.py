@@ -31,6 +31,7 @@ from support import (
 )
 
 PROJECT = Path.home() / "deploy/compose"
+CALL_WITH_ONE_ENV = "set -a; . ./one.env; aws sts get-caller-identity"
 BALANCER = "http://127.0.0.1:7480"
 NODES = [f"127.0.0.1:{port}" for port in (7400, 7410, 7420, 7430)]
 
@@ -65,7 +66,8 @@ def load(figures):
 
 
 def test_the_image_runs_one_node_as_its_readme_says():
-    assert "AWS_SECRET_ACCESS_KEY=" in sh(blocks(DEPLOY / "docker/README.md", "One node")[0])
+    start = blocks(DEPLOY / "docker/README.md", "One node")[0]
+    assert "123456789012" in sh(f"{start.rstrip()} > one.env; {CALL_WITH_ONE_ENV}")
     assert sh("docker top writ -o pid,uid").split()[-1] == "65532"
     assert sh("docker stop writ > /dev/null && docker wait writ") == "0"
 

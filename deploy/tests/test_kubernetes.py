@@ -48,6 +48,8 @@ WRITERS = [f"writ-writer-{number}.writ-peers.{DOMAIN}" for number in range(3)]
 RELEASE = os.environ["WRIT_RELEASE"]
 OUTAGE_SECONDS = 300
 CA_FILE = Path.home() / "ca.pem"
+# Most tests call pods by their IP addresses, which no certificate has.
+PLAINTEXT = "tls.allowPlaintext=true"
 
 
 @pytest.fixture(scope="module", autouse=True)
@@ -86,13 +88,24 @@ def test_helm_install_and_its_notes_give_a_working_cluster(figures):
     use_key((Path.home() / "root.env").read_text())
     # kube-proxy routes a Service only some time after its pods are ready.
     eventually(lambda: socket.create_connection((f"writ.{DOMAIN}", 7400), 5).close(), seconds=15)
-    caller = boto3.client("sts", endpoint_url=f"http://writ.{DOMAIN}:7400").get_caller_identity()
+    sts = partial(boto3.client, "sts", verify=str(CA_FILE))
+    caller = sts(endpoint_url=f"https://writ.{DOMAIN}:7400").get_caller_identity()
     figures["helm install to first answer"] = f"{time.monotonic() - started:.1f} s"
     assert caller["Account"] == "123456789012"
     sh(blocks(CHART / "README.md", "Connect")[0])
     settle()
     sh("helm test writ")
     assert profile() == "production"
+    for host in f"writ-read.{DOMAIN}", *WRITERS:
+        assert (
+            sts(endpoint_url=f"https://{host}:7400").get_caller_identity()["Arn"] == caller["Arn"]
+        )
+
+
+def test_pods_serve_plain_http_on_request():
+    upgrade(PLAINTEXT)
+    settle()
+    assert boto3.client("sts", endpoint_url=f"http://writ.{DOMAIN}:7400").get_caller_identity()
 
 
 def test_the_readme_tour_works():
@@ -319,7 +332,7 @@ def lose_volumes_and_restore(manifest: str, load: Load) -> None:
     sh("kubectl delete pvc -l app.kubernetes.io/instance=writ")
     (Path.home() / "restore.yaml").write_text(manifest)
     sh(blocks(CHART / "README.md", "Restore a backup")[0])
-    sh(f"helm install writ {CHART} --set kek.existingSecret=own-kek --wait")
+    sh(f"helm install writ {CHART} --set kek.existingSecret=own-kek,{PLAINTEXT} --wait")
     connect("writ")
     sh("writ node confirm-old-stopped")
     settle()
@@ -336,7 +349,7 @@ def test_three_releases_form_one_cluster_with_the_documented_values():
             kubectl create namespace $region
             {secrets}
             helm install writ {CHART} -n $region -f region.yaml \
-                --set region=$region,replicas.count=1
+                --set region=$region,replicas.count=1,{PLAINTEXT}
         done
         kubectl -n east rollout status statefulset/writ-writer
     """)
@@ -356,7 +369,11 @@ def test_a_region_of_persistent_replicas_restarts_while_it_is_cut_off():
     """)
     before = healthy(writers=3, replicas=5)
     user = User("east", "traveller")
-    assert user.check_at("writ-read.south.svc.cluster.local") == "allowed"
+    url = "https://writ-read.south.svc.cluster.local:7400"
+    assert boto3.client("sts", endpoint_url=url, verify=str(CA_FILE)).get_caller_identity()
+    upgrade(PLAINTEXT)
+    await_pods(2)
+    user.await_answer("writ-read.south.svc.cluster.local", "allowed")
     replica = "writ-replica-0.writ-replica-peers.south.svc.cluster.local"
     # Pod addresses rise, so the range holds this region's pods and their successors.
     first = min(ip_address(pod["status"]["podIP"]) for pod in pods())
@@ -373,11 +390,11 @@ def test_an_upgrade_from_the_release_fails_no_call_and_keeps_the_profile(figures
     install_alone("released", unpack_released_chart(RELEASE, Path.home()))
     before = settle(replicas=replicas)
     with load_on("released") as load:
-        helm_upgrade("--reuse-values")
+        upgrade(PLAINTEXT)
         settle(replicas=replicas)
         assert images() == {f"localhost/writ:{VERSION}"}
         assert profile() == kept
-        helm_upgrade("--reset-values")
+        helm_upgrade(f"--reset-values --set {PLAINTEXT}")
         assert settle()["cluster_id"] == before["cluster_id"]
         assert profile() == kept
     figures["load during the upgrade"] = str(load)
@@ -508,7 +525,9 @@ def lost(*names: str) -> Iterator[None]:
 
 def install_alone(namespace: str, chart: Path, values: str = "") -> None:
     """Deletes the other releases first, because the node has no CPU for the requests of more."""
-    (Path.home() / "values.yaml").write_text(values)
+    # Some released charts lack the value, and all of them serve plain HTTP.
+    plaintext = "tls: {allowPlaintext: true}\n" if chart == CHART else ""
+    (Path.home() / "values.yaml").write_text(values + plaintext)
     if releases := json.loads(sh("helm list --all-namespaces -o json")):
         sh(f"kubectl delete namespace {' '.join(each['namespace'] for each in releases)}")
     sh(f"""

@@ -173,7 +173,8 @@ def test_three_machines_form_a_cluster_as_the_readme_says(machines):
         machine.sh(start)
     first.sh(account)
     use_key(first.sh("cat root.env"))
-    sh(f"cp -r {first.root}/srv/.config .")
+    sh(f"cp -r {first.root}/srv/{{.config,ca.pem}} .")
+    os.environ["AWS_CA_BUNDLE"] = str(Path.home() / "ca.pem")
     healthy(writers=3, replicas=0)
     assert profile() == "production"
     for machine in machines:
@@ -181,7 +182,7 @@ def test_three_machines_form_a_cluster_as_the_readme_says(machines):
 
 
 def test_the_readme_tour_works(machines):
-    run_tour([f"{machine.name}:7400" for machine in machines])
+    run_tour([f"{machine.name}:7400" for machine in machines], "https")
 
 
 def test_the_node_is_confined(machines, figures):
@@ -200,7 +201,7 @@ def test_the_agent_enrols_and_restarts_without_its_token(machines):
         '{"Effect":"Allow","Action":"sts:AssumeRole","Principal":{"Service":"ec2.amazonaws.com"}}'
     )
     token = sh(f"""
-        iam() {{ aws --endpoint-url http://writ-1:7400/~all/ iam "$@" >/dev/null; }}
+        iam() {{ aws --endpoint-url https://writ-1:7400/~all/ iam "$@" >/dev/null; }}
         iam create-role --role-name web --assume-role-policy-document '{{"Statement":[{trust}]}}'
         iam create-instance-profile --instance-profile-name web
         iam add-role-to-instance-profile --instance-profile-name web --role-name web
@@ -209,7 +210,10 @@ def test_the_agent_enrols_and_restarts_without_its_token(machines):
     last = machines[-1]
     assert last.sh("systemd-analyze verify --man=no writ-agent.service 2>&1") == ""
     last.sh("""
-        echo WRIT_AGENT_ENDPOINT=http://writ-1:7400 > /etc/default/writ-agent
+        echo WRIT_AGENT_ENDPOINT=https://writ-1:7400 > /etc/default/writ-agent
+        writ node ca /var/lib/writ/data > /etc/writ-ca.pem
+        chmod 644 /etc/writ-ca.pem
+        echo WRIT_AGENT_CA_FILE=/etc/writ-ca.pem >> /etc/default/writ-agent
         systemctl start --no-block writ-agent
     """)
     # Without a token, no restart can help.
@@ -229,7 +233,7 @@ def test_the_agent_enrols_and_restarts_without_its_token(machines):
 def test_a_node_returns_after_an_upgrade_a_crash_and_a_reboot(machines):
     before = healthy(writers=3, replicas=0)
     last = machines[-1]
-    with Load("http://writ-1:7400", "http://writ-2:7400", "writ-2:7401") as load:
+    with Load("https://writ-1:7400", "https://writ-2:7400", "writ-2:7401") as load:
         pid = last.unit("MainPID")
         last.sh("dpkg --install /mnt/next/*.deb")
         assert last.unit("MainPID") not in ("0", pid)
@@ -240,7 +244,7 @@ def test_a_node_returns_after_an_upgrade_a_crash_and_a_reboot(machines):
         last.process.wait(timeout=120)
         last.boot()
     assert ids(healthy(writers=3, replicas=0)) == ids(before)
-    load.assert_stored_at(f"http://{last.name}:7400")
+    load.assert_stored_at(f"https://{last.name}:7400")
 
 
 def test_the_archive_restores_the_cluster_as_the_readme_says(machines):
@@ -248,7 +252,7 @@ def test_the_archive_restores_the_cluster_as_the_readme_says(machines):
     stop, restore = blocks(readme, "Restore from the archive")
     for machine in machines:
         machine.sh(blocks(readme, "Turn on the archive")[0])
-    with Load("http://writ-1:7400", "http://writ-2:7400", "writ-2:7401") as load:
+    with Load("https://writ-1:7400", "https://writ-2:7400", "writ-2:7401") as load:
         sh("writ wait --stage archived --timeout 1m")
     for machine in machines:
         machine.sh(stop)
@@ -261,7 +265,7 @@ def test_the_archive_restores_the_cluster_as_the_readme_says(machines):
         writ context use restored
     """)
     healthy(writers=3, replicas=0)
-    load.assert_stored_at("http://writ-3:7400")
+    load.assert_stored_at("https://writ-3:7400")
 
 
 def test_a_purge_stops_the_node_and_keeps_its_data_and_key(machines):

@@ -53,10 +53,15 @@ bootstrap:
   existingSecret: ""
   key: secret
 
+# Port 7400 serves TLS, by default with a certificate from the cluster's CA. See docs/operate/network.md.
 tls:
-  # A kubernetes.io/tls Secret for the IAM and STS port. Nodes reload it when it changes.
+  # More names by which clients reach the writers, besides those of the Services and the Ingress.
+  names: []
+  # The same for the replicas of all releases. Give every release that has writers the same list.
+  replicaNames: []
+  # A kubernetes.io/tls Secret, in place of that certificate. Nodes reload it when it changes.
   existingSecret: ""
-  # Permits a LoadBalancer or an Ingress without a certificate, if something else terminates TLS.
+  # Without existingSecret, the pods serve plain HTTP. It also permits an Ingress without tlsSecret.
   allowPlaintext: false
 # CIDRs of the proxies whose X-Forwarded-For and X-Forwarded-Proto headers the nodes accept.
 trustedProxies: []

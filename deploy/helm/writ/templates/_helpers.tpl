@@ -62,6 +62,27 @@ imagePullPolicy: {{ .Values.image.pullPolicy }}
 {{ include "writ.name" . }}-replica-peers.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
 {{- end }}
 
+{{/* The DNS names of a Service. Takes a list of the root context and the suffix of its name. */}}
+{{- define "writ.serviceNames" -}}
+{{- $root := first . -}}
+{{- $name := print (include "writ.name" $root) (last .) -}}
+{{- $scoped := printf "%s.%s" $name $root.Release.Namespace -}}
+{{ $name }},{{ $scoped }},{{ $scoped }}.svc,{{ $scoped }}.svc.{{ $root.Values.clusterDomain }}
+{{- end }}
+
+{{/* The names in a replica's certificate. INVARIANT: none of them is for the writers alone. */}}
+{{- define "writ.replicaNames" -}}
+{{- $own := list (include "writ.serviceNames" (list . "-read")) (printf "*.%s" (include "writ.replicaPeers" .)) -}}
+{{ concat $own (.Values.tls.replicaNames | default list) | join "," }}
+{{- end }}
+
+{{/* The names in a writer's certificate. Without replicas, the read Service selects the writers. */}}
+{{- define "writ.writerNames" -}}
+{{- $own := list (include "writ.serviceNames" (list . "")) (include "writ.serviceNames" (list . "-read")) -}}
+{{- if (.Values.ingress).enabled }}{{ $own = append $own .Values.ingress.host }}{{ end -}}
+{{ concat $own (.Values.tls.names | default list) | join "," }}
+{{- end }}
+
 {{/* The roles that have a workload in this release, separated by spaces. */}}
 {{- define "writ.roles" -}}
 {{ if int .Values.writers.count }}writer {{ end }}replica

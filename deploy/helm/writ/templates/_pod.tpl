@@ -183,7 +183,10 @@ spec:
 {{/* Optional variables. "writ.pod" passes its arguments, and omits those that are empty or in extraEnv. */}}
 {{- define "writ.settings" -}}
 {{- $values := (first .).Values -}}
+WRIT_TLS_ALLOW_PLAINTEXT: {{ $values.tls.allowPlaintext | default false | quote }}
 {{- if eq (last .) "writer" }}
+WRIT_TLS_NAMES: {{ include "writ.writerNames" (first .) | quote }}
+WRIT_TLS_REPLICA_NAMES: {{ include "writ.replicaNames" (first .) | quote }}
 WRIT_KEK_COMMAND: {{ quote $values.kek.command }}
 {{- if eq (toString ($values.profile).name) "production" }}
 WRIT_PROFILE_NAME: production

@@ -71,14 +71,23 @@
 {{- if and $group.service.loadBalancerSourceRanges (ne $group.service.type "LoadBalancer") -}}
 {{- fail (printf "%s.service.loadBalancerSourceRanges needs the type LoadBalancer" $name) -}}
 {{- end -}}
+{{- end -}}
 
-{{- $tls := or $.Values.tls.existingSecret $.Values.tls.allowPlaintext -}}
-{{- range concat $.Values.extraEnv $group.extraEnv }}{{ $tls = or $tls (eq .name "WRIT_TLS_CERT") }}{{ end -}}
-{{- if and (eq $group.service.type "LoadBalancer") (not $tls) -}}
-{{- /* An upgrade keeps a load balancer that exists already. */ -}}
-{{- $service := print (include "writ.name" $) (ternary "" "-read" (eq $name "writers")) -}}
-{{- if ne (include "writ.live" (list $ "v1" "Service" $service) | fromJson | dig "spec" "type" "") "LoadBalancer" -}}
-{{- fail (printf "%s.service would expose secrets over plain HTTP: set tls.existingSecret, or tls.allowPlaintext if the load balancer terminates TLS" $name) -}}
+{{- /* Pods without either variable are from a chart that served plain HTTP by default. */ -}}
+{{- $choices := list "WRIT_TLS_CERT" "WRIT_TLS_ALLOW_PLAINTEXT" -}}
+{{- $hasChosen := or .Values.tls.existingSecret .Values.tls.allowPlaintext -}}
+{{- range concat .Values.extraEnv .Values.writers.extraEnv .Values.replicas.extraEnv -}}
+{{- $hasChosen = or $hasChosen (has .name $choices) -}}
+{{- end -}}
+{{- if and .Release.IsUpgrade (not $hasChosen) -}}
+{{- range list (list "StatefulSet" "writer") (list "StatefulSet" "replica") (list "Deployment" "replica") -}}
+{{- $live := include "writ.live" (list $ "apps/v1" (first .) (printf "%s-%s" (include "writ.name" $) (last .))) | fromJson -}}
+{{- range dig "spec" "template" "spec" "containers" list $live -}}
+{{- $isPlain := eq .name "writ" -}}
+{{- range .env }}{{ $isPlain = and $isPlain (not (has .name $choices)) }}{{ end -}}
+{{- if $isPlain -}}
+{{- fail "port 7400 would change from plain HTTP to TLS, and its clients would fail: set tls.allowPlaintext=true for this upgrade, and turn it off when the clients change to https" -}}
+{{- end -}}
 {{- end -}}
 {{- end -}}
 {{- end -}}
