@@ -111,9 +111,10 @@ def use_key(printed: str) -> None:
     boto3.setup_default_session()
 
 
-def run_tour(writers: list[str]) -> None:
+def run_tour(writers: list[str], scheme: str = "http") -> None:
     """Runs the five-minute tour at three writers. Its first block applies only to `writ dev`."""
     tour = "\n".join(blocks(ROOT / "docs/start/tour.md", "Five minutes")[1:])
+    tour = tour.replace("http://127.0.0.1", f"{scheme}://127.0.0.1")
     sh(re.sub(r"127\.0\.0\.1:74([012])0", lambda port: writers[int(port[1])], tour))
 
 

@@ -156,6 +156,9 @@ fn main() -> ExitCode {
     if std::env::args_os().nth(1).is_some_and(|command| command == "agent" || command == "server") {
         agent::use_small_pages();
     }
+    if let Err(error) = server::runtime::core_dumps::turn_off() {
+        return fail(&format!("cannot turn core dumps off: {error}"));
+    }
     let matches = help::grouped(Arguments::command()).try_get_matches();
     let matches = matches.unwrap_or_else(|error| removed::explain(error).exit());
     let Arguments { command } =

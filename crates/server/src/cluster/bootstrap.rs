@@ -183,8 +183,9 @@ fn init(
     let authority = Authority::create(&cluster_id, now)?;
     let key = NodeKey::create()?;
     let lifetime_s = config.cluster.certificate_lifetime_s;
-    let terms = pki::Terms { role: node::Role::Writer, lifetime_s };
-    let certificate = authority.issue(&key.request()?, FIRST_NODE, &cluster_id, now, terms)?;
+    let terms = pki::Terms { role: node::Role::Writer, lifetime_s, replica_names: &[] };
+    let request = key.request_for(&config.host_names())?;
+    let certificate = authority.issue(&request, FIRST_NODE, &cluster_id, now, terms)?;
     let data_key = kek.seal_data_key(&cluster_id, 1, &Secret::new(random::bytes()));
     let first_node = v1::RosterEntry {
         node: FIRST_NODE,
@@ -250,7 +251,7 @@ async fn join_through(
         region: config.node.region.clone(),
         grpc_address: config.grpc_address(),
         aws_address: config.aws_address(),
-        certificate_request: key.request()?,
+        certificate_request: key.request_for(&config.host_names())?,
         feature_level: FEATURE_LEVEL,
         ..Default::default()
     };

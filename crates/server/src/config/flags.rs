@@ -47,7 +47,7 @@ pub struct Flags {
     /// The node's region, for `writ wait --scope region:NAME`. It is fixed at the first start.
     #[arg(long, env = "WRIT_NODE_REGION")]
     pub region: Option<String>,
-    /// The listen address of the IAM and STS APIs.
+    /// The listen address of the IAM and STS APIs. Beyond loopback, the node serves them over TLS.
     #[arg(long, env = "WRIT_LISTEN_AWS")]
     pub listen_aws: Option<SocketAddr>,
     /// The listen address of gRPC (TLS), for other nodes and for the `writ` command.
@@ -60,13 +60,9 @@ pub struct Flags {
     /// and group can connect.
     #[arg(long, env = "WRIT_LISTEN_UNIX")]
     pub listen_unix: Option<PathBuf>,
-    /// A PEM file with the certificate chain. With it, the node serves the IAM and STS APIs over
-    /// TLS only. The node reloads the certificate and key when they change.
-    #[arg(long, env = "WRIT_TLS_CERT")]
-    pub tls_cert: Option<PathBuf>,
-    /// A PEM file with the certificate's private key, unencrypted.
-    #[arg(long, env = "WRIT_TLS_KEY")]
-    pub tls_key: Option<PathBuf>,
+    /// TLS for the AWS listener.
+    #[command(flatten)]
+    pub tls: super::TlsFlags,
     /// Close an HTTP connection after this many idle seconds. Keep it above the idle timeout of
     /// your load balancer.
     #[arg(long, env = "WRIT_HTTP_IDLE_TIMEOUT_S")]
@@ -255,8 +251,7 @@ impl Config {
         if !flags.trusted_proxies.is_empty() {
             self.trusted_proxies = flags.trusted_proxies;
         }
-        self.tls.cert = flags.tls_cert.or(self.tls.cert.take());
-        self.tls.key = flags.tls_key.or(self.tls.key.take());
+        self.tls.overlay(flags.tls);
         set(&mut self.http.idle_timeout_s, flags.http_idle_timeout_s);
         self.advertise.aws = flags.advertise_aws.or(self.advertise.aws.take());
         self.advertise.grpc = flags.advertise_grpc.or(self.advertise.grpc.take());

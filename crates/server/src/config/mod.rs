@@ -27,6 +27,7 @@ mod s3_store;
 mod signing_keys;
 mod single_sign_on;
 mod telemetry;
+mod tls;
 mod token_rules;
 
 use std::{net::SocketAddr, path::PathBuf};
@@ -55,11 +56,12 @@ pub(crate) use self::s3_store::StoreFiles;
 pub use self::signing_keys::{SigningKeyFlags, SigningKeySettings};
 pub use self::single_sign_on::SingleSignOn;
 pub use self::telemetry::{Log, LogFormat, Otlp};
+pub use self::tls::{HostName, Tls, TlsFlags};
 pub use self::token_rules::{TokenRule, VisitorRule};
 pub use self::{
     cluster::{Bootstrap, Cluster, EVICT_AFTER_S_MIN},
     flags::Flags,
-    network::{Cidr, Http, Tls},
+    network::{Cidr, Http},
     reference::Setting,
 };
 
@@ -458,8 +460,8 @@ impl Config {
             "`0.0.0.0` and `[::]` are unreachable: set `advertise.grpc` to this node's HOST:PORT"
         } else if self.node.role == Role::Writer && is_everywhere(&self.aws_address()) {
             "`0.0.0.0` and `[::]` are unreachable: set `advertise.aws` to this node's HOST:PORT"
-        } else if self.tls.cert.is_some() != self.tls.key.is_some() {
-            "TLS needs both `tls.cert` and `tls.key`"
+        } else if let Some(fault) = self.tls.fault(self.node.role) {
+            fault
         } else if !(1..=86_400).contains(&self.http.idle_timeout_s) {
             "`http.idle_timeout_s` is from 1 to 86400"
         } else if self.join.addresses.len() > JOIN_ADDRESSES_MAX {
