@@ -85,8 +85,8 @@ impl KeyEncryptionKey {
     }
 
     /// Derives the key with which a joining writer proves that it has this key and `secret`.
-    pub(crate) fn bootstrap_key(&self, secret: &[u8]) -> ring::hmac::Key {
-        use ring::{hkdf, hmac};
+    pub(crate) fn bootstrap_key(&self, secret: &[u8]) -> aws_lc_rs::hmac::Key {
+        use aws_lc_rs::{hkdf, hmac};
         let root = hkdf::Salt::new(hkdf::HKDF_SHA256, secret).extract(self.0.expose());
         root.expand(&[b"writ bootstrap"], hmac::HMAC_SHA256).expect("one block is in range").into()
     }
@@ -98,7 +98,11 @@ impl KeyEncryptionKey {
     pub fn parse(text: &str) -> Result<Self, Error> {
         let text = Zeroizing::new(text.split_whitespace().collect::<String>());
         let text = text.as_str();
-        let bytes = if text.len() == 64 { unhex(text) } else { BASE64.decode(text).ok() };
+        let bytes = if text.len() == 64 {
+            data_encoding::HEXLOWER_PERMISSIVE.decode(text.as_bytes()).ok()
+        } else {
+            BASE64.decode(text).ok()
+        };
         let bytes = Zeroizing::new(bytes.ok_or(Error::KeyEncryptionKey)?);
         bytes.as_slice().try_into().map(Self::new).map_err(|_| Error::KeyEncryptionKey)
     }
@@ -153,8 +157,8 @@ impl KeyEncryptionKey {
 
     /// Returns a public name for this key.
     pub fn id(&self) -> String {
-        let key = ring::hmac::Key::new(ring::hmac::HMAC_SHA256, self.0.expose());
-        data_encoding::HEXLOWER.encode(&ring::hmac::sign(&key, b"writ key id").as_ref()[..8])
+        let key = aws_lc_rs::hmac::Key::new(aws_lc_rs::hmac::HMAC_SHA256, self.0.expose());
+        data_encoding::HEXLOWER.encode(&aws_lc_rs::hmac::sign(&key, b"writ key id").as_ref()[..8])
     }
 
     pub(crate) fn to_hex(&self) -> Secret<String> {
@@ -163,8 +167,8 @@ impl KeyEncryptionKey {
 
     /// Derives the key that protects backup files.
     pub fn backup_key(&self) -> Secret<[u8; 32]> {
-        let key = ring::hmac::Key::new(ring::hmac::HMAC_SHA256, self.0.expose());
-        let derived = ring::hmac::sign(&key, b"writ backup");
+        let key = aws_lc_rs::hmac::Key::new(aws_lc_rs::hmac::HMAC_SHA256, self.0.expose());
+        let derived = aws_lc_rs::hmac::sign(&key, b"writ backup");
         Secret::new(derived.as_ref().try_into().expect("HMAC-SHA256 yields 32 bytes"))
     }
 
@@ -192,15 +196,6 @@ fn data_key_aad(cluster_id: &str, id: u32) -> String {
 
 fn authority_aad(cluster_id: &str) -> String {
     format!("writ certificate authority of {cluster_id}")
-}
-
-fn unhex(text: &str) -> Option<Vec<u8>> {
-    let digit = |byte: u8| char::from(byte).to_digit(16).and_then(|digit| u8::try_from(digit).ok());
-    let (pairs, rest) = text.as_bytes().as_chunks::<2>();
-    if !rest.is_empty() {
-        return None;
-    }
-    pairs.iter().map(|[high, low]| Some(digit(*high)? << 4 | digit(*low)?)).collect()
 }
 
 /// The role, the lifetime and the names that a node certificate grants.
@@ -418,17 +413,7 @@ impl NodeKey {
 
 /// A certificate (DER) as PEM (RFC 7468).
 pub fn to_pem(certificate: &[u8]) -> String {
-    let text = BASE64.encode(certificate);
-    let mut pem = String::from("-----BEGIN CERTIFICATE-----\n");
-    let mut rest = text.as_str();
-    while let Some((line, after)) = rest.split_at_checked(64) {
-        pem = pem + line + "\n";
-        rest = after;
-    }
-    if !rest.is_empty() {
-        pem = pem + rest + "\n";
-    }
-    pem + "-----END CERTIFICATE-----\n"
+    model::pem::encode(&model::pem::Pem::new("CERTIFICATE", certificate))
 }
 
 /// The fingerprint of a certificate (DER), as the roster holds it.

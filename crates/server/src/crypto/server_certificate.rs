@@ -112,14 +112,16 @@ impl ServerCertificate {
 
 fn read_chain(path: &Path) -> Result<Vec<CertificateDer<'static>>, CertificateError> {
     let text = read(path)?;
-    let chain: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(text.as_bytes()).collect();
+    let chain: Result<Vec<_>, _> = https::certificates(&text).collect();
     let chain = chain.ok().filter(|chain| !chain.is_empty());
     chain.ok_or_else(|| unusable(path, "expected one or more complete PEM certificates"))
 }
 
 fn load(chain: Vec<CertificateDer<'static>>, path: &Path) -> Result<Loaded, CertificateError> {
     let text = Secret::new(read(path)?);
-    let key = PrivateKeyDer::from_pem_slice(text.expose().as_bytes())
+    let strict =
+        model::pem::blocks(text.expose()).iter().flatten().map(model::pem::encode).collect();
+    let key = PrivateKeyDer::from_pem_slice(Secret::<String>::new(strict).expose().as_bytes())
         .map_err(|_| unusable(path, "expected an unencrypted PEM private key"))?;
     let mut config = ServerConfig::builder_with_provider(https::provider())
         .with_safe_default_protocol_versions()
@@ -132,9 +134,7 @@ fn load(chain: Vec<CertificateDer<'static>>, path: &Path) -> Result<Loaded, Cert
 }
 
 fn read(path: &Path) -> Result<String, CertificateError> {
-    let text =
-        cli_common::text_file::read(path).map_err(|error| unusable(path, error.to_string()))?;
-    Ok(model::pem::normalize(&text))
+    cli_common::text_file::read(path).map_err(|error| unusable(path, error.to_string()))
 }
 
 fn unusable(path: &Path, cause: impl Into<String>) -> CertificateError {

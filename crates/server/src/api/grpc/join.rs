@@ -105,7 +105,7 @@ impl Joins {
         let added = added.map_err(|error| add_status(&error))?;
         let added = added.ok_or_else(|| Status::internal("the cluster gave the node no number"))?;
         let lifetime_s = self.guard.cluster.certificate_lifetime_s;
-        let terms = 
+        let terms =
             pki::Terms { role, lifetime_s, replica_names: &self.guard.cluster.replica_names };
         let certificate = authority.issue(&certificate_request, added.node, cluster_id, now, terms);
         let certificate = certificate.map_err(|error| Status::internal(error.to_string()))?;
