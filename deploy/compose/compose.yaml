@@ -33,8 +33,6 @@ x-settings: &settings
 x-writer-settings: &writer-settings
   <<: *settings
   WRIT_KEK_FILE: /etc/writ/kek/kek
-  # Only a new cluster reads this.
-  WRIT_PROFILE_NAME: ${WRIT_PROFILE_NAME:-production}
   # These two come from your shell or from .env. Without a URL, the archive is off.
   WRIT_ARCHIVE_URL:
   WRIT_ARCHIVE_REGION:

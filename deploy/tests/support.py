@@ -101,7 +101,7 @@ def unpack_released_chart(release: str, directory: Path) -> Path:
 
 def profile() -> str:
     """The name of the cluster's profile."""
-    return re.search("production|compatible", sh("writ profile show"))[0]
+    return re.search(r"profile: (\w+)", sh("writ profile show"))[1]
 
 
 def use_key(printed: str) -> None:

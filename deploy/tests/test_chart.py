@@ -163,8 +163,7 @@ def test_the_longest_release_name_gives_valid_object_names(options):
         ("archive.url=/var/lib/writ/archive", "archive.url"),
         ("profile.deadline=writers", "profile.deadline"),
         ("profile.staticFor=forever", "profile.staticFor"),
-        ("profile.deadline=all,profile.name=compatible", "need profile.name=production"),
-        ("profile.staticFor=12h,profile.name=compatible", "need profile.name=production"),
+        ("profile.name=compatible", "remove profile.name"),
         ("profile.deadline=all,writers.count=2", "either of two writers"),
         ("profile.staticFor=12h,replicas.static=true", "needs replicas.storage.enabled"),
         (STATIC, "needs profile.staticFor"),
@@ -197,10 +196,9 @@ def test_values_next_to_bad_ones_are_accepted(values):
 def test_a_new_install_has_the_profile_and_a_spare_replica():
     objects = render()
     writer = environment(objects["StatefulSet/writ-writer"])
-    assert writer["WRIT_PROFILE_NAME"] == "production"
+    assert writer["WRIT_PROFILE_LEASE_MS"] == "5000"
     assert "" not in writer.values()
     assert objects["Deployment/writ-replica"]["spec"]["replicas"] == 2
-    assert "WRIT_PROFILE" not in str(render("--set profile.name=compatible"))
 
 
 def test_the_production_values_limit_replicas_and_deliver_the_audit_trail():
@@ -284,8 +282,8 @@ def test_the_ingress_leads_to_the_writers_console():
 
 
 def test_an_extra_variable_replaces_an_optional_setting():
-    objects = render("--set 'extraEnv[0].name=WRIT_PROFILE_NAME,extraEnv[0].value=compatible'")
-    assert str(objects["StatefulSet/writ-writer"]).count("WRIT_PROFILE_NAME") == 1
+    objects = render("--set 'extraEnv[0].name=WRIT_PROFILE_LEASE_MS,extraEnv[0].value=4000'")
+    assert str(objects["StatefulSet/writ-writer"]).count("WRIT_PROFILE_LEASE_MS") == 1
 
 
 def test_a_kek_command_replaces_the_secret():

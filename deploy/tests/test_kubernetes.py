@@ -386,21 +386,17 @@ def test_a_region_of_persistent_replicas_restarts_while_it_is_cut_off():
 
 
 def test_an_upgrade_from_the_release_fails_no_call_and_keeps_the_profile(figures):
-    replicas, kept = (1, "compatible") if RELEASE == "55342988" else (2, "production")
     install_alone("released", unpack_released_chart(RELEASE, Path.home()))
-    before = settle(replicas=replicas)
+    before = settle(replicas=2)
     with load_on("released") as load:
         upgrade(PLAINTEXT)
-        settle(replicas=replicas)
+        settle(replicas=2)
         assert images() == {f"localhost/writ:{VERSION}"}
-        assert profile() == kept
+        assert profile() == "production"
         helm_upgrade(f"--reset-values --set {PLAINTEXT}")
         assert settle()["cluster_id"] == before["cluster_id"]
-        assert profile() == kept
+        assert profile() == "production"
     figures["load during the upgrade"] = str(load)
-    sh("writ profile set production")
-    settle()
-    assert profile() == "production"
     assert_nothing_lost(load)
 
 

@@ -21,11 +21,9 @@ region: local
 # The gRPC HOST:PORT of all writers. Set it only if the cluster spans several releases.
 seeds: []
 
-# The profile of a new cluster. An existing cluster ignores these values: use `writ profile set`.
+# The profile of a new cluster. For an existing cluster, run `writ profile set` first.
 # See docs/operate/profile.md.
 profile:
-  # production or compatible.
-  name: production
   # A cut-off replica stops serving after this time: 500 to 60000.
   leaseMs: 5000
   # replicas, or all: then every node stops one lease after it loses the majority of the writers.
@@ -166,7 +164,7 @@ replicas:
   # The writers remove a replica that has been silent this long: at least 10, or 0 for never.
   # They keep a static replica until profile.staticFor has passed too.
   evictAfterSeconds: 60
-  # The replicas' own serving lease: 500 to 60000, or 0 for none. It can only shorten the profile's.
+  # The replicas' own serving lease: 500 to 60000, or 0 for the profile's, which it can only shorten.
   # See docs/integrate/consistency.md.
   leaseMs: 0
   # Without writers, the replicas serve their last state for profile.staticFor. Needs storage.enabled.

@@ -420,11 +420,7 @@ fn freshness_flags(plan: &Plan, node: &Node) -> Vec<String> {
                 Some(TradeOff::Default) | None => None,
             };
             let lease = format!("--profile-lease-ms={ms}");
-            ["--profile-name=production", &lease]
-                .into_iter()
-                .chain(choice)
-                .map(Into::into)
-                .collect()
+            [lease.as_str()].into_iter().chain(choice).map(Into::into).collect()
         }
         _ if plan.is_static(node.host) => vec!["--checks-static=true".to_owned()],
         _ => Vec::new(),

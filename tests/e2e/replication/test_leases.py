@@ -30,7 +30,7 @@ DOCUMENT = {
 
 
 class Site(Regions):
-    """Three writers and a read replica, without a profile."""
+    """Three writers and a read replica."""
 
     replica = None
 
@@ -132,6 +132,8 @@ def test_a_fenced_replica_stays_fenced_after_a_restart_without_the_setting(site)
 
 
 def test_a_replica_that_gave_up_its_lease_is_not_reported_as_fenced(site):
+    site.expect_writ(1, "profile", "set", "--static-for=unlimited", "--endpoint", site.grpc(1))
+    site.start_replica("--checks-static")
     eventually(lambda: "enforced_ms=0" in site.output(REPLICA), START_SECONDS, "the lease ends")
     site.grant()
     site.network.cut_off(REPLICA)

@@ -285,11 +285,14 @@ def plant(site):
     found = {}
     for number, node in enumerate((site.writer, site.replica), 1):
         browser = Client(site, number)
-        browser.sign_in("planted", rejected)
-        browser.sign_in("planted", password)
-        assert browser.name() == "planted"
-        found[f"cookie {number}"] = browser.http.cookies["writ-session"]
-        found[f"sign-in link {number}"] = plant_link(site, number, password)
+        if node is site.writer:
+            browser.sign_in("planted", rejected)
+            browser.sign_in("planted", password)
+            assert browser.name() == "planted"
+            found["cookie"] = browser.http.cookies["writ-session"]
+            found["sign-in link"] = plant_link(site, number, password)
+        else:
+            assert browser.send("POST", "signin", data={"password": password}).status_code == 403
         for one in key, session, Credentials(session.access_key_id, "wrong", session.session_token):
             sts = client(node, "sts", one)
             requests.get(sts.generate_presigned_url("get_caller_identity"), timeout=60)

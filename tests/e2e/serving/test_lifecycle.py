@@ -9,14 +9,15 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 from botocore.exceptions import ClientError
 from support.cluster import answers_200, eventually
+from support.servers import PERMIT_STATIC
 
 
 @pytest.fixture
 def node_with_peer_down(servers):
-    node = servers.writer("--init").start().ready().create_account()
+    node = servers.writer("--init", PERMIT_STATIC).start().ready().create_account()
     token = node.writ("token", "create", "--role", "replica").strip()
     peer = servers.add("--role", "replica", "--join", node.grpc, "--join-token", token)
-    peer.start().ready().kill()
+    peer.start_static().kill()
     node.iam().create_user(UserName="ada")
     return node
 

@@ -188,8 +188,7 @@ WRIT_TLS_ALLOW_PLAINTEXT: {{ $values.tls.allowPlaintext | default false | quote 
 WRIT_TLS_NAMES: {{ include "writ.writerNames" (first .) | quote }}
 WRIT_TLS_REPLICA_NAMES: {{ include "writ.replicaNames" (first .) | quote }}
 WRIT_KEK_COMMAND: {{ quote $values.kek.command }}
-{{- if eq (toString ($values.profile).name) "production" }}
-WRIT_PROFILE_NAME: production
+{{- if $values.profile }}
 WRIT_PROFILE_LEASE_MS: {{ quote $values.profile.leaseMs }}
 {{- if include "writ.hasDeadlineForAll" (first .) }}
 WRIT_PROFILE_DEADLINE: all

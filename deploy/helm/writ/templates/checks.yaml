@@ -4,8 +4,10 @@
 {{- /* Values that are reused from chart 0.1.0 have no profile, and must keep rendering. */ -}}
 {{- with .Values.profile -}}
 {{- $evictMs := mul $.Values.replicas.evictAfterSeconds 1000 -}}
-{{- $leases := dict "replicas.leaseMs" $.Values.replicas.leaseMs -}}
-{{- if eq (toString .name) "production" }}{{ $_ := set $leases "profile.leaseMs" .leaseMs }}{{ end -}}
+{{- $leases := dict "replicas.leaseMs" $.Values.replicas.leaseMs "profile.leaseMs" .leaseMs -}}
+{{- if ne (.name | default "production") "production" -}}
+{{- fail "remove profile.name: every cluster has the profile production; for replicas that serve without a writer, see profile.staticFor" -}}
+{{- end -}}
 {{- range $name, $leaseMs := $leases -}}
 {{- if and $evictMs (ge (int $leaseMs) $evictMs) -}}
 {{- fail (printf "%s must be shorter than replicas.evictAfterSeconds, so that a cut-off replica stops before its eviction" $name) -}}
@@ -22,9 +24,6 @@
 {{- end -}}
 
 {{- $hasStaticFor := ne ((.Values.profile).staticFor | default "off") "off" -}}
-{{- if and (or $hasStaticFor (include "writ.hasDeadlineForAll" .)) (ne (toString .Values.profile.name) "production") -}}
-{{- fail "profile.deadline and profile.staticFor need profile.name=production" -}}
-{{- end -}}
 {{- if .Values.replicas.static -}}
 {{- if not (.Values.replicas.storage).enabled -}}
 {{- fail "replicas.static needs replicas.storage.enabled, so that the last state outlasts the pod" -}}

@@ -26,7 +26,7 @@ spec:
             pathType: Prefix
             backend:
               service:
-                {{- /* Replicas take no writes, and serve no console under the production profile. */}}
+                {{- /* Replicas take no writes, and serve no console. */}}
                 name: {{ include "writ.name" . }}{{ if not (int .Values.writers.count) }}-read{{ end }}
                 port: {name: aws}
 {{- end }}
