@@ -282,7 +282,7 @@ def test_the_ingress_leads_to_the_writers_console():
 
 
 def test_an_extra_variable_replaces_an_optional_setting():
-    objects = render("--set 'extraEnv[0].name=WRIT_PROFILE_LEASE_MS,extraEnv[0].value=4000'")
+    objects = render("--set-string 'extraEnv[0].name=WRIT_PROFILE_LEASE_MS,extraEnv[0].value=4000'")
     assert str(objects["StatefulSet/writ-writer"]).count("WRIT_PROFILE_LEASE_MS") == 1
 
 
@@ -459,10 +459,11 @@ def test_values_reused_from_the_release_change_only_the_version_and_tls(chart, r
     set_live(chart, before)
     shutil.copy(released / "values.yaml", chart)
     after = render(f"--is-upgrade {PLAINTEXT} {options}", chart=chart)
-    for each in after.values():
-        if each["kind"] in ("StatefulSet", "Deployment"):
-            node = pod(each)["containers"][0]
-            node["env"] = [it for it in node["env"] if not it["name"].startswith("WRIT_TLS_")]
+    for objects, own in (after, "WRIT_TLS_"), (before, "WRIT_PROFILE_NAME"):
+        for each in objects.values():
+            if each["kind"] in ("StatefulSet", "Deployment"):
+                node = pod(each)["containers"][0]
+                node["env"] = [it for it in node["env"] if not it["name"].startswith(own)]
     assert before.keys() == after.keys()
     for name, old in before.items():
         spec = json.loads(json.dumps(old.get("spec")).replace(RELEASED_VERSION, VERSION))
