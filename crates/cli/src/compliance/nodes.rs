@@ -40,7 +40,7 @@ pub(super) fn checks(
         let findings = match members {
             Ok(members) => members.iter().filter_map(|member| judge(member, rule)).collect(),
             Err(status) => {
-                let detail = super::refused(status.clone()).to_string();
+                let detail = crate::exit::Error::Refused(status.clone()).to_string();
                 vec![ComplianceFinding { resource: "all nodes".to_owned(), detail, unknown: true }]
             }
         };
