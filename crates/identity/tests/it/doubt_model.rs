@@ -23,7 +23,7 @@ use crdt::Value;
 use model::{Author, Key, UniqueId};
 use wire::v1::AuthorizationRecord;
 
-pub(crate) use self::compare::{assert_agrees, is_fact};
+pub(crate) use self::compare::assert_agrees;
 use self::{
     compare::{field, members, organization},
     fact::Fact,

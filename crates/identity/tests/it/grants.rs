@@ -3,8 +3,7 @@
 //! A history's clock advances one second with each step.
 
 use identity::{
-    Authority, Command, Error, Identity, Issue, ListByPath, Outcome, Page, Query, Reply,
-    ValidCaller,
+    Authority, Command, Error, Identity, Issue, ListByPath, Page, Query, Reply, ValidCaller,
     analysis::{Edit, Preview, PrincipalEffect},
     credentials::instance::{RegisterInstance, Status},
     directory::{GroupChange, Provision},

@@ -177,7 +177,9 @@ impl History {
         said
     }
 
+    /// Of the rules below the floor, the history imitates only that for tags.
     fn set_level(&mut self, level: u32) -> String {
+        self.as_earlier = (level < 4).then_some(reassert_tagged);
         self.replicas.iter_mut().for_each(|replica| replica.identity.set_feature_level(level));
         String::new()
     }
@@ -196,10 +198,6 @@ impl History {
                 String::new()
             }
             ["collect"] => self.collect(),
-            ["earlier-tags"] => {
-                self.as_earlier = Some(reassert_tagged);
-                String::new()
-            }
             ["level", level] => self.set_level(level.parse().unwrap()),
             ["may", principal, action, resource, context @ ..] => {
                 let context = context.iter().map(|entry| {

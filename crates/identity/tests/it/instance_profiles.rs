@@ -167,7 +167,7 @@ fn a_deletion_that_races_an_addition_shows_and_is_settled_by_hand() {
         quiet root CreateInstanceProfile web
         quiet root CreateInstanceProfile gone
         sync
-        quiet earlier-tags
+        quiet level 3
         a: root DeleteRole one
         b: root AddRoleToInstanceProfile web one
         a: root DeleteInstanceProfile gone

@@ -109,7 +109,7 @@ fn one_that_was_used_and_deleted_at_once_can_only_be_deleted() {
     check_history(
         "quiet root UploadServerCertificate web certificate-1.pem certificate-1.key
         sync
-        quiet earlier-tags
+        quiet level 3
         quiet a: root TagServerCertificate web team=a
         quiet b: root DeleteServerCertificate web
         sync

@@ -127,7 +127,7 @@ fn every_node_tells_what_became_of_a_deletion_as_far_as_it_knows() {
 fn a_deletion_failed_if_the_role_was_changed_at_once() {
     let mut history = History::new();
     history.run("root CreateServiceLinkedRole rds");
-    history.run("sync\nearlier-tags");
+    history.run("sync\nlevel 3");
     let task = delete(&mut history, 0);
     history.run(&format!("b: root TagRole {RDS} a=b"));
     history.run("sync");

@@ -158,11 +158,6 @@ fn read(Write { key, value }: &Write) -> (Key, Option<Value>) {
     (Key::from_bytes(key).unwrap(), observe::comparable(key, value.as_ref()))
 }
 
-/// Returns true if a key declares a fact, and is no slot.
-pub(crate) fn is_fact(key: &[u8]) -> bool {
-    Key::tag_of(key) == Some(TAGS["RELIED_ON"])
-}
-
 pub(super) fn members(set: Set) -> impl Iterator<Item = usize> {
     (0..Set::BITS - set.leading_zeros()).filter(move |at| set >> at & 1 == 1).map(|at| at as usize)
 }

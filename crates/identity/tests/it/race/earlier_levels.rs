@@ -38,13 +38,8 @@ fn digests(world: &World, parts: &[&[u8]]) -> String {
     for bytes in log {
         identity.apply(&transaction::decode(bytes).unwrap()).unwrap();
     }
-    let show = |it: &Identity| {
-        format!(
-            "{:?} {}",
-            it.digest(),
-            it.conflict_counts().values().map(|n| *n as u64).sum::<u64>()
-        )
-    };
+    let show =
+        |it: &Identity| format!("{:?} {}", it.digest(), it.conflict_counts().values().sum::<u64>());
     let (merged, cut) = (show(&identity), identity.state().vector().clone());
     let stable = transaction::decode_vector(&v1::VersionVector::decode(*stable).unwrap());
     identity.collect(&Barrier { number: u64::MAX, stable, cut }).unwrap();

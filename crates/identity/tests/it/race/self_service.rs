@@ -17,7 +17,7 @@ use wire::v1::ListAccessRequestsRequest;
 use super::{
     answers::USERS,
     held::Held,
-    plan::{PASSWORDS, Plan},
+    plan::PASSWORDS,
     world::{World, entropy},
 };
 use crate::{

@@ -98,7 +98,8 @@ fn cluster() -> ControlState {
 fn apply(state: &mut ControlState, step: Step) -> bool {
     let before = state.clone();
     let change = ChangeKeys { revision: state.key_revision(), step: Some(step) };
-    let known = state.check_level_of(&v1::control_command::Command::ChangeKeys(change.clone()));
+    let known =
+        state.check_level_of(&wire::v1::control_command::Command::ChangeKeys(change.clone()));
     let is_done = known.is_ok() && matches!(state.change_keys(&change), Ok(Reply::Done(_)));
     assert!(is_done || *state == before, "a refused step changes nothing");
     assert_eq!(ControlState::decode(&state.encode()).as_ref(), Ok(&*state));
