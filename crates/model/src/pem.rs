@@ -16,7 +16,8 @@ pub struct Damaged;
 /// ```
 /// use model::pem::{Damaged, Pem, blocks};
 ///
-/// let text = "\u{feff} -----BEGIN X-----\r\n  AQ \r\n\r\nID\r\n-----END X-----\n# -----BEGIN Y-----";
+/// let text = "\u{feff} -----BEGIN X-----\r\n  AQ \r\n\r\nID\r\n-----END X-----\n";
+/// assert_eq!(blocks("# -----BEGIN X-----"), []);
 /// assert_eq!(blocks(text), [Ok(Pem::new("X", [1, 2, 3]))]);
 /// assert_eq!(blocks("-----BEGIN X-----\nAQID"), [Err(Damaged)]);
 /// ```

@@ -8,6 +8,7 @@
 //! **Must not know:** the code. Mutations in `xtask` and plans in `sim` tie each rule to it.
 
 mod barrier;
+mod first_only;
 mod leases;
 mod rule;
 mod set;
@@ -52,7 +53,7 @@ where
         Some(_) => stateright::HasDiscoveries::AnyFailures,
         None => stateright::HasDiscoveries::All,
     };
-    let checker = model.checker().finish_when(end).spawn_bfs().join();
+    let checker = first_only::FirstOnly::new(model).checker().finish_when(end).spawn_bfs().join();
     let mut verdict = Verdict::Holds(checker.unique_state_count());
     for property in properties {
         let is_goal = property.expectation == Expectation::Sometimes;
