@@ -116,8 +116,8 @@ const BUGS: &[Bug] = &[
         checker: "decisions",
         edits: &[(
             "crates/identity/src/merge/conflict/cause/reject.rs",
-            "let mut valid = valid(identity, key);",
-            "if before.is_some() { return Ok(before) }\nlet mut valid = valid(identity, key);",
+            "agreed(sound(identity, key))?.flatten()",
+            "{ let it = agreed(sound(identity, key))?.flatten(); if true { return Ok(it) } it }",
         )],
     },
     Bug {

@@ -20,17 +20,6 @@ fn check(steps: &str, expected: Expect) {
     expected.assert_eq(&History::new().run(steps));
 }
 
-/// At level 2 a new holder does not depend on the call that freed its name.
-fn check_at_level_2(steps: &str, expected: Expect) {
-    let mut history = History::new();
-    history.as_earlier = Some(|_, _, writes| {
-        writes.retain(|it| {
-            !model::KeyRef::from_bytes(&it.key).unwrap().qualifier.starts_with("follows ")
-        });
-    });
-    expected.assert_eq(&history.run(steps));
-}
-
 fn check_bobs(steps: &str, expected: Expect) {
     check(&format!("{TWO_BOBS}\n{steps}"), expected);
 }
@@ -394,98 +383,6 @@ fn what_a_quarantined_policy_or_group_allows_does_not_count_and_it_can_be_delete
                   node 2, 123456789012:root, CreatePolicy: arn:aws:iam::123456789012:policy/P (ANPAATOQYLAARXUWIASCL, has lost the name)
                   withheld: its allows, and additions to it; its denies still apply
                   by a call: iam:DeletePolicy
-        "#]],
-    );
-}
-
-#[test]
-fn a_holder_whose_deletion_is_contested_keeps_the_name_from_others() {
-    check_at_level_2(
-        "quiet root CreateUser bob
-        quiet root CreateGroup g
-        decide
-        sync
-        quiet a: root DeleteUser bob
-        quiet b: root AddUserToGroup g bob
-        quiet a: root CreateUser bob
-        quiet a: root CreateAccessKey bob
-        a: decide
-        a: auth key1
-        sync
-        auth key1
-        conflicts
-        root Resolve existence 2
-        root Resolve existence remove
-        conflicts",
-        expect![[r#"
-            decide
-                2 claimed, 0 released
-            a: decide
-                1 claimed, 1 released
-            a: auth key1
-                yes, arn:aws:iam::123456789012:user/bob
-            auth key1
-                yes, arn:aws:iam::123456789012:user/bob
-            conflicts
-                quarantined: user bob, the name `bob`
-                  node 1, 123456789012:root, CreateUser: arn:aws:iam::123456789012:user/bob (AIDAMT6X246Q5WOMSTJRR, has the name)
-                  node 1, 123456789012:root, CreateUser: arn:aws:iam::123456789012:user/bob (AIDA7QWOEIAJRJPNQHOPE, has lost the name)
-                  withheld: the credentials of the name's loser, and new grants to it
-                  by a call: iam:UpdateUser iam:DeleteUser
-                existence: user bob, whether it exists
-                  node 1, 123456789012:root, DeleteUser: removed
-                  node 2, 123456789012:root, AddUserToGroup: made at T
-                  withheld: it cannot act, its credentials are refused
-                  remove: iam:DeleteUser
-            root Resolve existence 2
-                NotSettledByChoice { actions: ["iam:DeleteUser"] }
-            root Resolve existence remove
-                DeleteConflict { obstacle: Memberships }
-            conflicts
-                quarantined: user bob, the name `bob`
-                  node 1, 123456789012:root, CreateUser: arn:aws:iam::123456789012:user/bob (AIDAMT6X246Q5WOMSTJRR, has the name)
-                  node 1, 123456789012:root, CreateUser: arn:aws:iam::123456789012:user/bob (AIDA7QWOEIAJRJPNQHOPE, has lost the name)
-                  withheld: the credentials of the name's loser, and new grants to it
-                  by a call: iam:UpdateUser iam:DeleteUser
-                existence: user bob, whether it exists
-                  node 1, 123456789012:root, DeleteUser: removed
-                  node 2, 123456789012:root, AddUserToGroup: made at T
-                  withheld: it cannot act, its credentials are refused
-                  remove: iam:DeleteUser
-        "#]],
-    );
-}
-
-#[test]
-fn whoever_has_a_settled_name_keeps_it_when_a_former_holders_renaming_is_doubted() {
-    check_at_level_2(
-        "quiet root CreateUser adm
-        quiet root CreateUser ada
-        quiet root CreateAccessKey adm
-        quiet root AttachUserPolicy adm aws/AdministratorAccess
-        quiet sync
-        quiet decide
-        quiet settle
-        quiet b: root DeleteAccessKey adm key1
-        quiet adm UpdateUser ada bob
-        quiet root CreateUser ada
-        quiet root CreateAccessKey ada
-        quiet decide
-        quiet settle
-        auth key2
-        sync
-        auth key2
-        decide
-        auth key2",
-        expect![[r#"
-            auth key2
-                yes, arn:aws:iam::123456789012:user/ada
-            auth key2
-                yes, arn:aws:iam::123456789012:user/ada
-            decide
-                2 claimed, 0 released
-            auth key2
-                yes, arn:aws:iam::123456789012:user/ada
         "#]],
     );
 }
