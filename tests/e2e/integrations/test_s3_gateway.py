@@ -422,6 +422,7 @@ def test_envoy_sends_the_signed_request_too(gateway, tmp_path):
     text = (
         (ROOT / "examples/proxies/envoy.yaml").read_text().replace("service: shop", "service: s3")
     )
+    text = re.sub("request_headers_to_remove.*", "", text)
     (tmp_path / "envoy.yaml").write_text(
         re.sub("|".join(ports), lambda it: str(ports[it[0]]), text)
     )
