@@ -78,6 +78,7 @@ pub(crate) enum TradeOff {
 /// The setting that stops a cut-off replica from answering.
 #[derive(Clone, Copy, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
+#[expect(clippy::enum_variant_names, reason = "a history shows each name with its unit")]
 pub(crate) enum Freshness {
     LeaseMs(u32),
     MaxStalenessMs(u32),
