@@ -15,7 +15,7 @@ pub const LISTS: [&str; 4] = ["UserDetailList", "GroupDetailList", "RoleDetailLi
 pub const IDS: [&str; 4] = ["UserId", "GroupId", "RoleId", "PolicyId"];
 /// The start of the parts that are a user's groups.
 pub const GROUPS: &str = "GroupList/";
-/// The member that has the end of a grant, in its part and in the items of [`GRANTS`].
+/// The member that has the end of a grant, in its part and in the items of `WritGrants`.
 pub const UNTIL: &str = "Until";
 /// The list of an entity's grants.
 const GRANTS: &str = "WritGrants";
