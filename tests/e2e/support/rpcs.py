@@ -35,7 +35,7 @@ REFUSED = {
     "Peer": "Leave",
     "Plans": "Plan",
     "Propagation": "WaitForPropagation CompareTokens",
-    "Raft": "AppendEntries Vote InstallSnapshot TakeLead",
+    "Raft": "AppendEntries Vote PreVote InstallSnapshot TransferLeader OfferLead",
     "Reads": "Query",
     "Sequencer": "Forward ForwardAnnounced Announce Report",
     "ServiceCatalog": "PutService DeleteService GetService ListServices",

@@ -8,7 +8,7 @@
 use serde::{Serialize, de::DeserializeOwned};
 use thiserror::Error;
 
-/// postcard of openraft 0.9's types.
+/// postcard of openraft's stored types, and of the types in [`super::messages`].
 const FORMAT: u8 = 1;
 
 /// Bytes that are not what they should be.
@@ -39,14 +39,14 @@ pub(crate) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, CodecError>
 
 #[cfg(test)]
 mod tests {
-    use openraft::{CommittedLeaderId, EntryPayload};
+    use openraft::EntryPayload;
 
     use super::*;
-    use crate::cluster::raft::types::{Command, Entry, LogId};
+    use crate::cluster::raft::types::{Command, Entry, log_id};
 
     #[test]
     fn only_whole_records_of_a_known_format_decode() {
-        let log_id = LogId::new(CommittedLeaderId::new(3, 1), 7);
+        let log_id = log_id(3, 1, 7);
         let entry = Entry { log_id, payload: EntryPayload::Normal(Command(vec![1, 2, 3])) };
         let bytes = encode(&entry).unwrap();
         assert_eq!(decode::<Entry>(&bytes), Ok(entry));

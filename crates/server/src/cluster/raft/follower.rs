@@ -12,7 +12,6 @@ use std::{
     },
 };
 
-use openraft::CommittedLeaderId;
 use store::Op;
 use tokio::sync::{Mutex, watch};
 use wire::v1;
@@ -22,7 +21,7 @@ use super::{
     disk::{Disk, set},
     log::{COMMITTED, PURGED},
     machine::{Published, SNAPSHOT, Stored},
-    types::{LogId, Membership, SnapshotMeta},
+    types::{LogId, Membership, SnapshotMeta, log_id},
 };
 
 pub(super) struct Follower<M> {
@@ -75,9 +74,13 @@ impl<M: ControlMachine> ControlPlane<M> {
 
     /// Returns the last applied entry with the state after it.
     pub(crate) fn position(&self) -> (v1::LogPosition, Arc<M>) {
-        let (log_id, state) = self.follower.published.indexed.borrow().clone();
-        let LogId { leader_id, index } = log_id.unwrap_or_default();
-        (v1::LogPosition { term: leader_id.term, leader: leader_id.node_id, index }, state)
+        let (last, state) = self.follower.published.indexed.borrow().clone();
+        let position = last.map(|LogId { leader_id, index }| v1::LogPosition {
+            term: leader_id.term,
+            leader: leader_id.node_id,
+            index,
+        });
+        (position.unwrap_or_default(), state)
     }
 
     /// Returns Raft as this writer sees it.
@@ -130,12 +133,9 @@ impl<M: ControlMachine> ControlPlane<M> {
 
     async fn save(&self, position: v1::LogPosition, view: M) -> io::Result<()> {
         let v1::LogPosition { term, leader, index } = position;
-        let log_id = LogId::new(CommittedLeaderId::new(term, leader), index);
-        let meta = SnapshotMeta {
-            last_log_id: Some(log_id),
-            last_membership: Membership::default(),
-            snapshot_id: log_id.to_string(),
-        };
+        let log_id = log_id(term, leader, index);
+        let meta =
+            SnapshotMeta { last_log_id: Some(log_id), last_membership: Membership::default() };
         let changes = vec![
             Op::RaftTruncate { from: 0 },
             set(SNAPSHOT, &Stored { meta, state: view.snapshot() })?,

@@ -5,22 +5,20 @@
 
 use std::{sync::Arc, time::Duration};
 
-use openraft::ServerState;
+use openraft::{ServerState, async_runtime::WatchReceiver as _};
 use tokio::sync::watch;
 
 use super::{
     members::{self, Configuration},
-    types::{ControlMachine, LogId, Raft, RaftId, RaftNode},
+    types::{ControlMachine, LogId, Raft, RaftId, RaftMetrics},
 };
-
-type Metrics = openraft::RaftMetrics<RaftId, RaftNode>;
 
 /// How long one step of a change of Raft's configuration may take before it is looked at again.
 const STEP_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Brings Raft's configuration in line with the roster while this node leads.
 pub(super) async fn keep_members<M: ControlMachine>(
-    raft: Raft,
+    raft: Raft<M>,
     mut state: watch::Receiver<Arc<M>>,
     mut stopped: watch::Receiver<bool>,
 ) {
@@ -51,7 +49,7 @@ pub(super) async fn keep_members<M: ControlMachine>(
         }
         let raft_changed = async {
             metrics.changed().await?;
-            metrics.wait_for(|now| follows_progress || leadership(now) != seen).await.map(drop)
+            metrics.wait_until(|now| follows_progress || leadership(now) != seen).await.map(drop)
         };
         tokio::select! {
             _ = stopped.changed() => return,
@@ -62,21 +60,20 @@ pub(super) async fn keep_members<M: ControlMachine>(
 }
 
 /// Returns the term and the log id of Raft's configuration, if this node leads.
-fn leadership(metrics: &Metrics) -> Option<(u64, Option<LogId>)> {
+fn leadership(metrics: &RaftMetrics) -> Option<(u64, Option<LogId>)> {
     let leads = metrics.state == ServerState::Leader && metrics.replication.is_some();
     leads.then(|| (metrics.current_term, *metrics.membership_config.log_id()))
 }
 
 /// Raft's configuration, if this node leads.
-fn configuration(metrics: &Metrics) -> Option<Configuration> {
+pub(super) fn configuration(metrics: &RaftMetrics) -> Option<Configuration> {
     let replication = metrics.replication.as_ref()?;
     if metrics.state != ServerState::Leader {
         return None;
     }
     let membership = metrics.membership_config.membership();
-    let matched = |(id, log_id): (&RaftId, &Option<openraft::LogId<RaftId>>)| {
-        log_id.map(|log_id| (*id, log_id.index))
-    };
+    let matched =
+        |(id, log_id): (&RaftId, &Option<LogId>)| log_id.map(|log_id| (*id, log_id.index));
     Some(Configuration {
         nodes: membership.nodes().map(|(id, node)| (*id, node.clone())).collect(),
         voters: membership.voter_ids().collect(),

@@ -13,15 +13,15 @@ use std::{
 };
 
 use openraft::{
-    ErrorSubject, ErrorVerb, LogState, OptionalSend, RaftLogReader, Vote,
-    storage::{LogFlushed, RaftLogStorage},
+    LogIdOptionExt as _, LogState, OptionalSend, RaftLogReader,
+    storage::{IOFlushed, RaftLogStorage},
 };
 use store::{Op, StoreHandle};
 
 use super::{
     codec,
     disk::{Disk, set},
-    types::{Entry, LogId, RaftId, StorageError, TypeConfig},
+    types::{Entry, LogId, TypeConfig, Vote},
 };
 
 pub(super) const VOTE: &str = "vote";
@@ -42,13 +42,6 @@ impl LogStore {
     }
 }
 
-fn failed(
-    subject: ErrorSubject<RaftId>,
-    verb: ErrorVerb,
-) -> impl FnOnce(io::Error) -> StorageError {
-    move |error| StorageError::from_io_error(subject, verb, error)
-}
-
 fn bounds(range: &impl RangeBounds<u64>) -> Range<u64> {
     let start = match range.start_bound() {
         Bound::Included(start) => *start,
@@ -67,26 +60,24 @@ impl RaftLogReader<TypeConfig> for LogStore {
     async fn try_get_log_entries<RB: RangeBounds<u64> + Clone + Debug + OptionalSend>(
         &mut self,
         range: RB,
-    ) -> Result<Vec<Entry>, StorageError> {
-        let entries = self.disk.entries(bounds(&range)).await;
-        entries.map_err(failed(ErrorSubject::Logs, ErrorVerb::Read))
+    ) -> io::Result<Vec<Entry>> {
+        self.disk.entries(bounds(&range)).await
     }
 
-    async fn limited_get_log_entries(
-        &mut self,
-        start: u64,
-        end: u64,
-    ) -> Result<Vec<Entry>, StorageError> {
+    async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> io::Result<Vec<Entry>> {
         self.try_get_log_entries(start..end.min(start.saturating_add(READ_ENTRIES_MAX))).await
+    }
+
+    async fn read_vote(&mut self) -> io::Result<Option<Vote>> {
+        self.disk.value(VOTE).await
     }
 }
 
 impl RaftLogStorage<TypeConfig> for LogStore {
     type LogReader = Self;
 
-    async fn get_log_state(&mut self) -> Result<LogState<TypeConfig>, StorageError> {
-        let purged: io::Result<Option<LogId>> = self.disk.value(PURGED).await;
-        let last_purged_log_id = purged.map_err(failed(ErrorSubject::Logs, ErrorVerb::Read))?;
+    async fn get_log_state(&mut self) -> io::Result<LogState<TypeConfig>> {
+        let last_purged_log_id: Option<LogId> = self.disk.value(PURGED).await?;
         let last = match self.disk.last_index() {
             None => None,
             Some(index) => self.try_get_log_entries(index..=index).await?.pop(),
@@ -99,40 +90,21 @@ impl RaftLogStorage<TypeConfig> for LogStore {
         self.clone()
     }
 
-    async fn save_vote(&mut self, vote: &Vote<RaftId>) -> Result<(), StorageError> {
-        let written = match set(VOTE, vote) {
-            Ok(op) => self.disk.commit(vec![op]).await,
-            Err(error) => Err(error),
-        };
-        written.map_err(failed(ErrorSubject::Vote, ErrorVerb::Write))
+    async fn save_vote(&mut self, vote: &Vote) -> io::Result<()> {
+        self.disk.commit(vec![set(VOTE, vote)?]).await
     }
 
-    async fn read_vote(&mut self) -> Result<Option<Vote<RaftId>>, StorageError> {
-        let vote = self.disk.value(VOTE).await;
-        vote.map_err(failed(ErrorSubject::Vote, ErrorVerb::Read))
+    async fn save_committed(&mut self, committed: Option<LogId>) -> io::Result<()> {
+        // Other nodes may learn of the roster that this node applies next, and rely on it. So the
+        // node must not restart with an older roster, and hear a node that was removed.
+        self.disk.commit(vec![set(COMMITTED, &committed)?]).await
     }
 
-    async fn save_committed(&mut self, committed: Option<LogId>) -> Result<(), StorageError> {
-        // Waited for: others may be told of the roster that is applied next, and hold this node to
-        // it. It must not start again with an older one, and hear somebody who was removed.
-        let written = match set(COMMITTED, &committed) {
-            Ok(op) => self.disk.commit(vec![op]).await,
-            Err(error) => Err(error),
-        };
-        written.map_err(failed(ErrorSubject::Store, ErrorVerb::Write))
+    async fn read_committed(&mut self) -> io::Result<Option<LogId>> {
+        Ok(self.disk.value::<Option<LogId>>(COMMITTED).await?.flatten())
     }
 
-    async fn read_committed(&mut self) -> Result<Option<LogId>, StorageError> {
-        let committed: io::Result<Option<Option<LogId>>> = self.disk.value(COMMITTED).await;
-        let committed = committed.map_err(failed(ErrorSubject::Store, ErrorVerb::Read))?;
-        Ok(committed.flatten())
-    }
-
-    async fn append<I>(
-        &mut self,
-        entries: I,
-        callback: LogFlushed<TypeConfig>,
-    ) -> Result<(), StorageError>
+    async fn append<I>(&mut self, entries: I, callback: IOFlushed<TypeConfig>) -> io::Result<()>
     where
         I: IntoIterator<Item = Entry> + OptionalSend,
         I::IntoIter: OptionalSend,
@@ -141,33 +113,17 @@ impl RaftLogStorage<TypeConfig> for LogStore {
             .into_iter()
             .map(|entry| codec::encode(&entry).map(|bytes| (entry.log_id.index, bytes)))
             .collect();
-        let encoded = encoded
-            .map_err(io::Error::other)
-            .map_err(failed(ErrorSubject::Logs, ErrorVerb::Write))?;
-        // openraft 0.9 waits for the callback before it does anything else, so that nothing is lost
-        // by being durable (and readable) before this returns.
-        match self.disk.commit(vec![Op::RaftAppend(encoded)]).await {
-            Ok(()) => {
-                callback.log_io_completed(Ok(()));
-                Ok(())
-            }
-            Err(error) => {
-                callback.log_io_completed(Err(io::Error::new(error.kind(), error.to_string())));
-                Err(failed(ErrorSubject::Logs, ErrorVerb::Write)(error))
-            }
-        }
+        // The entries must be readable on return, and the store shows only durable ones.
+        self.disk.commit(vec![Op::RaftAppend(encoded.map_err(io::Error::other)?)]).await?;
+        callback.io_completed(Ok(()));
+        Ok(())
     }
 
-    async fn truncate(&mut self, log_id: LogId) -> Result<(), StorageError> {
-        let removed = self.disk.commit(vec![Op::RaftTruncate { from: log_id.index }]).await;
-        removed.map_err(failed(ErrorSubject::Log(log_id), ErrorVerb::Delete))
+    async fn truncate_after(&mut self, last: Option<LogId>) -> io::Result<()> {
+        self.disk.commit(vec![Op::RaftTruncate { from: last.next_index() }]).await
     }
 
-    async fn purge(&mut self, log_id: LogId) -> Result<(), StorageError> {
-        let removed = match set(PURGED, &log_id) {
-            Ok(op) => self.disk.commit(vec![op, Op::RaftPurge { upto: log_id.index }]).await,
-            Err(error) => Err(error),
-        };
-        removed.map_err(failed(ErrorSubject::Log(log_id), ErrorVerb::Delete))
+    async fn purge(&mut self, last: LogId) -> io::Result<()> {
+        self.disk.commit(vec![set(PURGED, &last)?, Op::RaftPurge { upto: last.index }]).await
     }
 }

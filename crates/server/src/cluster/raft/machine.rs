@@ -8,11 +8,12 @@
 //!
 //! **Must not know:** what a command does.
 
-use std::{io, io::Cursor, sync::Arc};
+use std::{io, sync::Arc};
 
+use futures_util::{Stream, TryStreamExt as _};
 use openraft::{
-    EntryPayload, ErrorSubject, ErrorVerb, OptionalSend, RaftSnapshotBuilder, Snapshot,
-    storage::RaftStateMachine,
+    EntryPayload, OptionalSend, RaftSnapshotBuilder,
+    storage::{EntryResponder, RaftStateMachine},
 };
 use serde::{Deserialize, Serialize};
 use store::StoreHandle;
@@ -20,10 +21,7 @@ use tokio::sync::{Mutex, watch};
 
 use super::{
     disk::{Disk, set},
-    types::{
-        ControlMachine, Entry, LogId, Membership, RaftNode, Reply, SnapshotMeta, StorageError,
-        StorageIoError, TypeConfig,
-    },
+    types::{ControlMachine, Entry, LogId, Membership, Reply, Snapshot, SnapshotMeta, TypeConfig},
 };
 
 /// The longest snapshot, in bytes. The store takes it as one value.
@@ -121,77 +119,70 @@ impl<M: ControlMachine> Machine<M> {
         Ok(())
     }
 
-    fn publish(&self) {
+    /// Applies an entry, without publishing the new state.
+    pub(super) fn step(&mut self, Entry { log_id, payload }: Entry) -> Reply {
+        self.last_applied = Some(log_id);
+        match payload {
+            EntryPayload::Normal(command) => return Reply(self.machine.apply(&command.0)),
+            EntryPayload::Membership(membership) => {
+                self.membership = Membership::new(Some(log_id), membership);
+            }
+            EntryPayload::Blank => {}
+        }
+        Reply(Vec::new())
+    }
+
+    pub(super) fn publish(&self) {
         self.published.send(self.last_applied, self.machine.clone());
     }
 }
 
-fn failed(verb: ErrorVerb) -> impl FnOnce(io::Error) -> StorageError {
-    move |error| StorageError::from_io_error(ErrorSubject::Snapshot(None), verb, error)
-}
-
-fn opened(Stored { meta, state }: Stored) -> Snapshot<TypeConfig> {
-    Snapshot { meta, snapshot: Box::new(Cursor::new(state)) }
+fn opened(Stored { meta, state }: Stored) -> Snapshot {
+    Snapshot { meta, snapshot: state }
 }
 
 impl<M: ControlMachine> RaftStateMachine<TypeConfig> for Machine<M> {
+    type SnapshotData = Vec<u8>;
     type SnapshotBuilder = Builder;
 
-    async fn applied_state(&mut self) -> Result<(Option<LogId>, Membership), StorageError> {
+    async fn applied_state(&mut self) -> io::Result<(Option<LogId>, Membership)> {
         Ok((self.last_applied, self.membership.clone()))
     }
 
-    async fn apply<I>(&mut self, entries: I) -> Result<Vec<Reply>, StorageError>
+    async fn apply<S>(&mut self, mut entries: S) -> io::Result<()>
     where
-        I: IntoIterator<Item = Entry> + OptionalSend,
-        I::IntoIter: OptionalSend,
+        S: Stream<Item = io::Result<EntryResponder<TypeConfig>>> + Unpin + OptionalSend,
     {
         let mut replies = Vec::new();
-        for Entry { log_id, payload } in entries {
-            replies.push(match payload {
-                EntryPayload::Blank => Reply(Vec::new()),
-                EntryPayload::Normal(command) => Reply(self.machine.apply(&command.0)),
-                EntryPayload::Membership(membership) => {
-                    self.membership = Membership::new(Some(log_id), membership);
-                    Reply(Vec::new())
-                }
-            });
-            self.last_applied = Some(log_id);
+        while let Some((entry, responder)) = entries.try_next().await? {
+            let reply = self.step(entry);
+            replies.extend(responder.map(|responder| (responder, reply)));
         }
+        // A proposer that has its reply must find the effect in the state.
         self.publish();
-        Ok(replies)
+        for (responder, reply) in replies {
+            responder.send(reply);
+        }
+        Ok(())
     }
 
     async fn get_snapshot_builder(&mut self) -> Builder {
         let meta = SnapshotMeta {
             last_log_id: self.last_applied,
             last_membership: self.membership.clone(),
-            snapshot_id: self.last_applied.map_or_else(String::new, |log_id| log_id.to_string()),
         };
         Builder { meta, state: self.machine.snapshot(), snapshots: self.snapshots.clone() }
     }
 
-    async fn begin_receiving_snapshot(&mut self) -> Result<Box<Cursor<Vec<u8>>>, StorageError> {
-        Ok(Box::default())
+    async fn install_snapshot(&mut self, meta: &SnapshotMeta, state: Vec<u8>) -> io::Result<()> {
+        // A state that does not decode must not reach the disk.
+        self.machine.clone().restore(&state).map_err(io::Error::other)?;
+        let kept = self.snapshots.keep(Stored { meta: meta.clone(), state }).await?;
+        self.take(kept.meta, &kept.state)
     }
 
-    async fn install_snapshot(
-        &mut self,
-        meta: &openraft::SnapshotMeta<u64, RaftNode>,
-        snapshot: Box<Cursor<Vec<u8>>>,
-    ) -> Result<(), StorageError> {
-        let state = snapshot.into_inner();
-        // Tried before it is kept: a state that does not decode must not outlive a restart.
-        let malformed = |error| StorageIoError::read_snapshot(Some(meta.signature()), &error);
-        self.machine.clone().restore(&state).map_err(malformed)?;
-        let kept = self.snapshots.keep(Stored { meta: meta.clone(), state }).await;
-        let Stored { meta, state } = kept.map_err(failed(ErrorVerb::Write))?;
-        self.take(meta, &state).map_err(failed(ErrorVerb::Read))
-    }
-
-    async fn get_current_snapshot(&mut self) -> Result<Option<Snapshot<TypeConfig>>, StorageError> {
-        let stored = self.snapshots.disk.value(SNAPSHOT).await;
-        Ok(stored.map_err(failed(ErrorVerb::Read))?.map(opened))
+    async fn get_current_snapshot(&mut self) -> io::Result<Option<Snapshot>> {
+        Ok(self.snapshots.disk.value(SNAPSHOT).await?.map(opened))
     }
 }
 
@@ -203,8 +194,10 @@ pub(crate) struct Builder {
 }
 
 impl RaftSnapshotBuilder<TypeConfig> for Builder {
-    async fn build_snapshot(&mut self) -> Result<Snapshot<TypeConfig>, StorageError> {
+    type SnapshotData = Vec<u8>;
+
+    async fn build_snapshot(&mut self) -> io::Result<Snapshot> {
         let snapshot = Stored { meta: self.meta.clone(), state: self.state.clone() };
-        self.snapshots.keep(snapshot).await.map(opened).map_err(failed(ErrorVerb::Write))
+        self.snapshots.keep(snapshot).await.map(opened)
     }
 }

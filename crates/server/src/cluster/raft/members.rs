@@ -17,7 +17,7 @@ use super::types::{Member, RaftId, RaftNode};
 
 /// The most voters.
 pub const VOTERS_MAX: usize = 5;
-/// A learner that lacks at most this many entries may become a voter.
+/// A learner that lacks at most this many entries may become a voter, and a voter the leader.
 const LAG_MAX: u64 = 100;
 
 /// Raft's configuration as it is, with how far each node has the log.
@@ -33,6 +33,14 @@ pub(crate) struct Configuration {
     pub(crate) matched: BTreeMap<RaftId, u64>,
     /// The leader's last entry.
     pub(crate) last_index: u64,
+}
+
+impl Configuration {
+    /// Whether a node has nearly all of the log.
+    pub(crate) fn is_ready(&self, id: RaftId) -> bool {
+        let matched = self.matched.get(&id);
+        matched.is_some_and(|matched| matched.saturating_add(LAG_MAX) >= self.last_index)
+    }
 }
 
 /// The next step towards the roster; `None` when there is none to take.
@@ -84,12 +92,8 @@ pub(crate) fn awaits_voter(roster: &[Member], now: &Configuration) -> bool {
 /// Who votes already goes on, then those who have the log, by id.
 fn choose_voters(wanted: &BTreeMap<RaftId, &Member>, now: &Configuration) -> BTreeSet<RaftId> {
     let may = |id: &RaftId| wanted.contains_key(id);
-    let ready = |id: &RaftId| {
-        let matched = now.matched.get(id).copied();
-        matched.is_some_and(|matched| matched.saturating_add(LAG_MAX) >= now.last_index)
-    };
     let stay = now.voters.iter().filter(|id| may(id));
-    let join = wanted.keys().filter(|id| !now.voters.contains(id) && ready(id));
+    let join = wanted.keys().filter(|id| !now.voters.contains(id) && now.is_ready(**id));
     stay.chain(join).take(VOTERS_MAX).copied().collect()
 }
 

@@ -17,11 +17,12 @@ mod compact;
 mod disk;
 mod follower;
 mod handover;
-mod in_flight;
+mod incoming;
 mod keeper;
 mod log;
 mod machine;
 mod members;
+mod messages;
 mod moves;
 mod network;
 pub(crate) mod offline;
@@ -44,8 +45,9 @@ use std::{
 };
 
 use openraft::{
-    Config, ServerState, SnapshotPolicy, StorageHelper,
-    error::{ClientWriteError, Fatal, InitializeError, RaftError},
+    Config, Instant as _, ServerState, SnapshotPolicy, StepDownPolicy, StorageHelper,
+    async_runtime::WatchReceiver as _,
+    errors::{ClientWriteError, Fatal, InitializeError, RaftError},
 };
 use rpc::{
     node_tls::{Credentials, NodeTls},
@@ -66,7 +68,7 @@ use self::{
     log::LogStore,
     machine::Machine,
     network::Network,
-    types::{Command, Raft, RaftId, RaftNode},
+    types::{Command, Raft, RaftId, RaftMetrics, RaftNode, TypeConfig},
 };
 pub use self::{
     members::VOTERS_MAX,
@@ -81,11 +83,10 @@ pub const COMMAND_BYTES_MAX: usize = 64 << 10;
 
 /// Entries in one message: with the longest commands it stays below rpc's limit.
 const MESSAGE_ENTRIES_MAX: u64 = 48;
-const SNAPSHOT_PIECE_BYTES: u64 = 2 << 20;
 const SNAPSHOT_AFTER_ENTRIES: u64 = 5000;
 const INSTALL_SNAPSHOT_TIMEOUT_MS: u64 = 5000;
 /// For how many election timeouts a leader is shown as one while no majority answers it.
-const ELECTIONS_UNHEARD_MAX: u64 = 3;
+const ELECTIONS_UNHEARD_MAX: u32 = 3;
 /// What a node answers that is asked to write and does not lead.
 const NOT_LEADER: &str = "this node does not lead the control plane";
 
@@ -165,25 +166,26 @@ pub struct Metrics {
 
 /// Raft on this node.
 #[derive(Clone)]
-pub(crate) struct Local {
-    raft: Opaque<Raft>,
+pub(crate) struct Local<M: ControlMachine> {
+    raft: Opaque<Raft<M>>,
+    disk: disk::Disk,
     progress: Arc<progress::Progress>,
     floor: restart::Floor,
     declines_lead: Arc<AtomicBool>,
 }
 
-impl Local {
+impl<M: ControlMachine> Local<M> {
     /// Records a message from the leader.
     fn heard_leader(&self) {
         let metrics = self.raft.metrics();
-        let metrics = metrics.borrow();
+        let metrics = metrics.borrow_watched();
         let applied = metrics.last_applied.map(|log_id| log_id.index);
         self.progress.heard(Instant::now().into(), metrics.last_log_index, applied);
     }
 
     /// Whether this node leads, as far as it knows.
     fn leads(&self) -> bool {
-        self.raft.metrics().borrow().state == ServerState::Leader
+        self.raft.metrics().borrow_watched().state == ServerState::Leader
     }
 
     /// Writes a command if this node leads.
@@ -195,23 +197,22 @@ impl Local {
             Err(RaftError::APIError(ClientWriteError::ForwardToLeader(_))) => {
                 Err(ProposeError::NoLeader)
             }
-            Err(RaftError::APIError(ClientWriteError::ChangeMembershipError(_))) => {
-                Err(ProposeError::Unknown)
-            }
+            // Another leader may still commit an entry that this node has discarded.
+            Err(RaftError::APIError(_)) => Err(ProposeError::Unknown),
             Err(RaftError::Fatal(_)) => Err(ProposeError::Stopped),
         }
     }
 }
 
 /// Raft, and everything that keeps it going on this node.
-pub struct ControlPlane<M> {
+pub struct ControlPlane<M: ControlMachine> {
     me: RaftId,
-    local: Local,
+    local: Local<M>,
     network: Network,
     state: watch::Receiver<Arc<M>>,
     follower: follower::Follower<M>,
     /// How long ago a majority may have answered a leader.
-    unheard_ms_max: u64,
+    unheard_max: Duration,
     stop: watch::Sender<bool>,
     keeper: Mutex<Option<JoinHandle<()>>>,
     handover_turn: Mutex<()>,
@@ -229,14 +230,14 @@ impl<M: ControlMachine> ControlPlane<M> {
         let me = RaftId::from(node);
         let (mut machine, state) = Machine::open(store.clone(), machine).await?;
         let disk = disk::Disk::new(store.clone());
-        let follower = follower::Follower::new(disk, machine.published.clone());
-        let mut log = LogStore::new(store.clone());
+        let follower = follower::Follower::new(disk.clone(), machine.published.clone());
+        let mut log = LogStore::new(store);
         let known = StorageHelper::new(&mut log, &mut machine).get_membership().await;
         let known = known.map_err(|error| StartError::Raft(error.to_string()))?;
         let voters: Vec<RaftId> = known.effective().voter_ids().collect();
         let has_view = voters.is_empty() && follower.published.position().is_some();
-        let floor = restart::distrust_log(store, me, &voters).await?;
-        let config = config(&cluster_id, timing, rank(me, &voters))?;
+        let floor = restart::Floor::at_start(me, &voters);
+        let config = config(&cluster_id, timing)?;
         let ca_pem = crate::crypto::pki::to_pem(&ca_certificate);
         let tls = NodeTls::new(Credentials::new(identity, ca_pem)?);
         let roster = state.clone();
@@ -250,9 +251,10 @@ impl<M: ControlMachine> ControlPlane<M> {
         let raft = raft.map_err(|error| StartError::Raft(error.to_string()))?;
         let (stop, stopped) = watch::channel(false);
         let keeper = keep_members(raft.clone(), state.clone(), stopped);
-        let unheard_ms_max = ELECTIONS_UNHEARD_MAX * timing.election_ms;
+        let unheard_max = ELECTIONS_UNHEARD_MAX * Duration::from_millis(timing.election_ms);
         let local = Local {
             raft: Opaque::new(raft),
+            disk,
             progress: Arc::default(),
             floor: network.floor.clone(),
             declines_lead: Arc::default(),
@@ -271,7 +273,7 @@ impl<M: ControlMachine> ControlPlane<M> {
             network,
             state,
             follower,
-            unheard_ms_max,
+            unheard_max,
             stop,
             keeper,
             handover_turn,
@@ -291,14 +293,12 @@ impl<M: ControlMachine> ControlPlane<M> {
         let node = RaftNode { address: address.to_owned() };
         match self.local.raft.initialize(BTreeMap::from([(self.me, node)])).await {
             Ok(()) | Err(RaftError::APIError(InitializeError::NotAllowed(_))) => Ok(()),
-            Err(RaftError::APIError(InitializeError::NotInMembers(_)) | RaftError::Fatal(_)) => {
-                Err(ProposeError::Stopped)
-            }
+            Err(_) => Err(ProposeError::Stopped),
         }
     }
 
     /// The service that other nodes call. `peers` knows the roster.
-    pub fn service(&self, peers: Peers) -> RaftServer<RaftService> {
+    pub fn service(&self, peers: Peers) -> RaftServer<RaftService<M>> {
         RaftService::server(self.local.clone(), peers)
     }
 
@@ -318,7 +318,7 @@ impl<M: ControlMachine> ControlPlane<M> {
         if self.is_follower() {
             return self.follower.metrics().leader;
         }
-        self.local.raft.metrics().borrow().current_leader.map(node)
+        self.local.raft.metrics().borrow_watched().current_leader.map(node)
     }
 
     /// How Raft is doing.
@@ -327,16 +327,16 @@ impl<M: ControlMachine> ControlPlane<M> {
             return self.follower.metrics();
         }
         let metrics = self.local.raft.metrics();
-        let metrics = metrics.borrow();
+        let metrics = metrics.borrow_watched();
         let membership = metrics.membership_config.membership();
-        let unheard_ms = metrics.millis_since_quorum_ack;
         let is_heard = metrics.state != ServerState::Leader
-            || unheard_ms.is_some_and(|unheard_ms| unheard_ms <= self.unheard_ms_max);
+            || membership.voter_ids().eq([self.me])
+            || metrics.last_quorum_acked.is_some_and(|at| at.elapsed() <= self.unheard_max);
         Metrics {
             leader: metrics.current_leader.filter(|_| is_heard).map(node),
             term: metrics.current_term,
             voters: membership.voter_ids().map(node).collect(),
-            learners: membership.learner_ids().map(node).collect(),
+            learners: membership.non_write_voter_ids().map(node).collect(),
             last_index: metrics.last_log_index.unwrap_or_default(),
             applied_index: metrics.last_applied.map_or(0, |log_id| log_id.index),
             running: metrics.running_state.is_ok(),
@@ -348,7 +348,7 @@ impl<M: ControlMachine> ControlPlane<M> {
         if self.is_follower() {
             return self.follower.report().is_none_or(|report| report.is_stalled);
         }
-        let (now, limit) = (Instant::now().into(), Duration::from_millis(self.unheard_ms_max));
+        let (now, limit) = (Instant::now().into(), self.unheard_max);
         self.metrics().leader.is_none()
             || !self.local.leads() && self.local.progress.is_stalled(now, limit)
     }
@@ -371,15 +371,15 @@ impl<M: ControlMachine> ControlPlane<M> {
     pub async fn until_without(&self, node: u32) {
         let mut metrics = self.local.raft.metrics();
         // Where Raft has stopped there is nothing to wait for.
-        drop(metrics.wait_for(|metrics| !votes(metrics, node)).await);
+        drop(metrics.wait_until(|metrics| !votes(metrics, node)).await);
     }
 
     /// Waits until Raft stops on this node, and says why: after [`ControlPlane::shutdown`], or
     /// because the store failed. Raft does not start again in this process.
     pub async fn stopped(&self) -> String {
         let mut metrics = self.local.raft.metrics();
-        let ended = metrics.wait_for(|metrics| metrics.running_state.is_err()).await;
-        let fatal = ended.ok().and_then(|metrics| metrics.running_state.clone().err());
+        let ended = metrics.wait_until(|metrics| metrics.running_state.is_err()).await;
+        let fatal = ended.ok().and_then(|metrics| metrics.running_state.err());
         if !self.is_follower() {
             return fatal.unwrap_or(Fatal::Stopped).to_string();
         }
@@ -391,7 +391,7 @@ impl<M: ControlMachine> ControlPlane<M> {
     /// Stops Raft on this node.
     pub async fn shutdown(&self) {
         if self.is_follower() {
-            self.follower.failure.send_replace(Some(Fatal::<RaftId>::Stopped.to_string()));
+            self.follower.failure.send_replace(Some(Fatal::<TypeConfig>::Stopped.to_string()));
         } else {
             self.stop_raft().await;
         }
@@ -411,7 +411,7 @@ impl<M: ControlMachine> ControlPlane<M> {
 }
 
 /// Whether a node votes, as far as this one knows.
-fn votes(metrics: &openraft::RaftMetrics<RaftId, RaftNode>, node: u32) -> bool {
+fn votes(metrics: &RaftMetrics, node: u32) -> bool {
     let mut voters = metrics.membership_config.membership().voter_ids();
     voters.any(|voter| voter == RaftId::from(node))
 }
@@ -421,47 +421,24 @@ fn node(id: RaftId) -> u32 {
     u32::try_from(id).unwrap_or_default()
 }
 
-/// The place of a node among those who may stand for election: of a voter its rank, of a node that
-/// is not one yet the one its id gives.
-fn rank(me: RaftId, voters: &[RaftId]) -> u64 {
-    let among = voters.iter().filter(|voter| **voter < me).count();
-    let slots = RaftId::try_from(VOTERS_MAX).unwrap_or(1);
-    let of_id = me.saturating_sub(1) % slots;
-    if voters.contains(&me) { RaftId::try_from(among).unwrap_or(of_id) } else { of_id }
-}
-
-fn config(cluster_id: &str, timing: Timing, rank: u64) -> Result<Config, StartError> {
-    let Timing { heartbeat_ms, election_ms, election_step_ms } = timing;
-    let election_timeout_min = election_ms + rank * election_step_ms;
+fn config(cluster_id: &str, timing: Timing) -> Result<Config, StartError> {
     let config = Config {
         cluster_name: cluster_id.to_owned(),
-        heartbeat_interval: heartbeat_ms,
-        election_timeout_min,
-        election_timeout_max: election_timeout_min + election_step_ms / 2,
+        heartbeat_interval: timing.heartbeat_ms,
+        election_timeout_min: timing.election_ms,
+        election_timeout_max: timing.election_max_ms(),
         install_snapshot_timeout: INSTALL_SNAPSHOT_TIMEOUT_MS,
         max_payload_entries: MESSAGE_ENTRIES_MAX,
         snapshot_policy: SnapshotPolicy::LogsSinceLast(SNAPSHOT_AFTER_ENTRIES),
-        // Above the snapshots' distance, or a snapshot would not end the lag it is sent for.
-        replication_lag_threshold: 2 * SNAPSHOT_AFTER_ENTRIES,
-        snapshot_max_chunk_size: SNAPSHOT_PIECE_BYTES,
+        // A voter that returns from a partition must not depose a working leader.
+        enable_pre_vote: Some(true),
+        // A follower may come back with an older copy of its directory.
+        allow_log_reversion: Some(true),
+        // A restarted voter counts no votes before it knows the other logs: see `restart`.
+        enable_leader_restore: Some(false),
+        // The voters refuse a removed leader, so it could not commit the commands that it takes.
+        removed_leader_step_down: StepDownPolicy::After(0),
         ..Config::default()
     };
     config.validate().map_err(|error| StartError::Raft(error.to_string()))
-}
-
-#[cfg(test)]
-mod config_tests {
-    use super::*;
-
-    #[test]
-    fn voters_election_timeouts_never_overlap() {
-        let voters = [2, 3, 7, 8, 12];
-        let mut end = 0;
-        for voter in voters {
-            let config = config("c", Timing::default(), rank(voter, &voters)).unwrap();
-            assert!(config.election_timeout_min > end, "{voter}");
-            end = config.election_timeout_max;
-        }
-        assert_eq!((rank(1, &[]), rank(5, &[]), rank(6, &[]), rank(0, &[])), (0, 4, 0, 0));
-    }
 }

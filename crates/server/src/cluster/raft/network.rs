@@ -13,15 +13,12 @@ use std::{
 
 use backon::{BackoffBuilder as _, ExponentialBuilder};
 use openraft::{
-    RPCTypes, RaftNetwork, RaftNetworkFactory,
-    error::{
-        InstallSnapshotError, RPCError, RaftError, RemoteError, SnapshotMismatch, Timeout,
-        Unreachable,
-    },
+    OptionalSend, RaftNetworkFactory, RaftNetworkV2,
+    errors::{RPCError, ReplicationClosed, StreamingError, Unreachable},
     network::{Backoff, RPCOption},
     raft::{
-        AppendEntriesRequest, AppendEntriesResponse, InstallSnapshotRequest,
-        InstallSnapshotResponse, VoteRequest, VoteResponse,
+        AppendEntriesRequest, AppendResult, SnapshotResponse, TransferLeaderRequest,
+        TransferLeaderResponse, VoteRequest, VoteResponse,
     },
 };
 use rpc::{
@@ -30,15 +27,15 @@ use rpc::{
     node_tls::NodeTls,
     v1::raft_client::RaftClient,
 };
-use serde::{Deserialize, Serialize, de::DeserializeOwned};
+use serde::de::DeserializeOwned;
 use thiserror::Error;
-use tonic::{Request, Status, transport::Channel};
+use tonic::{Code, Response, Status, transport::Channel};
 use wire::v1::RaftMessage;
 
 use super::{
     codec::{self, CodecError},
-    in_flight::{InFlight, Span},
-    types::{RaftId, RaftNode, TypeConfig},
+    messages::{AppendReply, Piece, PieceReply, pack, pack_vote},
+    types::{RaftId, RaftNode, Snapshot, SnapshotMeta, TypeConfig, Vote},
 };
 
 /// The first wait after a node was unreachable; each further one is twice as long.
@@ -46,10 +43,12 @@ const PAUSES: ExponentialBuilder = ExponentialBuilder::new()
     .with_min_delay(Duration::from_millis(20))
     .with_max_delay(Duration::from_millis(500))
     .without_max_times();
+/// Half of the limit of a message.
+const PIECE_BYTES: usize = 2 << 20;
 
 type Client = RaftClient<Channel>;
 type Clients = BTreeMap<RaftId, (String, Client)>;
-type Failed<E> = RPCError<RaftId, RaftNode, RaftError<RaftId, E>>;
+type Failed = RPCError<TypeConfig>;
 
 /// Finds a node's address in the newest roster.
 pub(crate) type Addresses = Arc<dyn Fn(RaftId) -> Option<String> + Send + Sync>;
@@ -64,8 +63,7 @@ pub(crate) struct Network {
     pub(crate) is_replica: Arc<dyn Fn(RaftId) -> bool + Send + Sync>,
     /// The time limit of a call, including a new connection.
     pub(crate) timeout: Duration,
-    /// The connection to each node, with its address. openraft makes a new [`Peer`] for each
-    /// election, whose time limit may be too short for a handshake.
+    /// The connection to each node, with its address. All [`Peer`]s of a node share it.
     pub(crate) clients: Arc<Mutex<Clients>>,
     pub(crate) moves: super::moves::Moves,
     pub(crate) floor: super::restart::Floor,
@@ -111,9 +109,7 @@ impl RaftNetworkFactory<TypeConfig> for Network {
     type Network = Peer;
 
     async fn new_client(&mut self, target: RaftId, node: &RaftNode) -> Peer {
-        let fallback = node.address.clone();
-        let appends = InFlight::new(2 * self.timeout);
-        Peer { network: self.clone(), target, fallback, appends }
+        Peer { network: self.clone(), target, fallback: node.address.clone() }
     }
 }
 
@@ -123,14 +119,6 @@ pub(crate) struct Peer {
     target: RaftId,
     /// Where it was when it was added to Raft's configuration.
     fallback: String,
-    appends: InFlight<CallError>,
-}
-
-/// What the receiver of a snapshot's piece answers.
-#[derive(Serialize, Deserialize)]
-pub(crate) enum SnapshotAnswer {
-    Taken(InstallSnapshotResponse<RaftId>),
-    Mismatch(SnapshotMismatch),
 }
 
 #[derive(Debug, Error)]
@@ -139,116 +127,153 @@ enum CallError {
     Timeout,
     #[error("a read replica takes no part in Raft")]
     Replica,
+    #[error("the node has lost a piece of the snapshot")]
+    OutOfOrder,
     #[error(transparent)]
     Connect(#[from] ConnectError),
     #[error(transparent)]
     Status(#[from] Status),
     #[error(transparent)]
     Codec(#[from] CodecError),
-    #[error(transparent)]
-    Task(#[from] tokio::task::JoinError),
+}
+
+impl From<CallError> for Failed {
+    fn from(error: CallError) -> Self {
+        Unreachable::new(&error).into()
+    }
 }
 
 impl Peer {
-    /// Returns a call that can outlive this peer.
-    fn call<Q: Serialize, A: DeserializeOwned>(
+    /// Sends a message with `send`, and decodes the reply.
+    async fn call<
+        A: DeserializeOwned,
+        F: Future<Output = Result<Response<RaftMessage>, Status>>,
+    >(
         &self,
-        method: RPCTypes,
-        question: Q,
-        limit: Duration,
-    ) -> impl Future<Output = Result<A, CallError>> + use<Q, A> {
-        let (network, target) = (self.network.clone(), self.target);
-        let address = (network.addresses)(target).unwrap_or_else(|| self.fallback.clone());
-        async move {
-            // INVARIANT: openraft trusts every reply, so no replica may give one.
-            if (network.is_replica)(target) {
-                return Err(CallError::Replica);
+        message: Result<RaftMessage, CodecError>,
+        option: &RPCOption,
+        send: impl FnOnce(Client, RaftMessage) -> F,
+    ) -> Result<A, CallError> {
+        let Self { network, target, fallback } = self;
+        // INVARIANT: openraft trusts every reply, so no replica may give one.
+        if (network.is_replica)(*target) {
+            return Err(CallError::Replica);
+        }
+        let address = (network.addresses)(*target).unwrap_or_else(|| fallback.clone());
+        let answer = send(network.client(*target, address)?, message?);
+        let limit = option.hard_ttl().max(network.timeout);
+        let Ok(answer) = tokio::time::timeout(limit, answer).await else {
+            // After a partition, a new connection recovers sooner than TCP's retransmissions.
+            network.clients().remove(target);
+            return Err(CallError::Timeout);
+        };
+        Ok(codec::decode(&answer?.into_inner().payload)?)
+    }
+
+    /// Returns the node's vote after the last piece, or after the first one that it refuses.
+    async fn send_pieces(
+        &self,
+        vote: Vote,
+        Snapshot { meta, snapshot: state }: Snapshot,
+        option: &RPCOption,
+    ) -> Result<Vote, CallError> {
+        let SnapshotMeta { last_log_id, last_membership } = meta;
+        let transfer = format!("{vote} {last_log_id:?}");
+        let mut offset = 0;
+        loop {
+            let end = state.len().min(offset + PIECE_BYTES);
+            let piece = Piece {
+                vote,
+                last_log_id,
+                last_membership: last_membership.clone(),
+                transfer: transfer.clone(),
+                offset: offset as u64,
+                data: state[offset..end].to_vec(),
+                is_last: end == state.len(),
+            };
+            let send = |mut client: Client, it| async move { client.install_snapshot(it).await };
+            match self.call(pack(&piece), option, send).await? {
+                PieceReply::Taken(theirs) if piece.is_last || theirs > vote => return Ok(theirs),
+                PieceReply::Taken(_) => offset = end,
+                PieceReply::OutOfOrder { .. } => return Err(CallError::OutOfOrder),
             }
-            let request = Request::new(RaftMessage { payload: codec::encode(&question)? });
-            let mut client = network.client(target, address)?;
-            let answer = async {
-                match method {
-                    RPCTypes::Vote => client.vote(request).await,
-                    RPCTypes::AppendEntries => client.append_entries(request).await,
-                    RPCTypes::InstallSnapshot => client.install_snapshot(request).await,
-                }
-            };
-            let Ok(answer) = tokio::time::timeout(limit.max(network.timeout), answer).await else {
-                // After a partition, a new connection recovers sooner than TCP's retransmissions.
-                network.clients().remove(&target);
-                return Err(CallError::Timeout);
-            };
-            Ok(codec::decode(&answer?.into_inner().payload)?)
         }
     }
 
-    fn failed<E: std::error::Error>(
+    /// Withdraws a vote for this node while it may have lost a part of its log.
+    fn counted(
         &self,
-        error: &CallError,
-        action: RPCTypes,
-        limit: Duration,
-    ) -> Failed<E> {
-        match error {
-            CallError::Timeout => RPCError::Timeout(Timeout {
-                action,
-                id: self.network.me,
-                target: self.target,
-                timeout: limit,
-            }),
-            CallError::Replica
-            | CallError::Connect(_)
-            | CallError::Status(_)
-            | CallError::Codec(_)
-            | CallError::Task(_) => RPCError::Unreachable(Unreachable::new(error)),
-        }
+        request: &VoteRequest<TypeConfig>,
+        mut answer: VoteResponse<TypeConfig>,
+    ) -> VoteResponse<TypeConfig> {
+        answer.vote_granted &= self.network.floor.admits(request.last_log_id);
+        answer
     }
 }
 
-impl RaftNetwork<TypeConfig> for Peer {
+impl RaftNetworkV2<TypeConfig> for Peer {
+    type SnapshotData = Vec<u8>;
+
     async fn append_entries(
         &mut self,
         rpc: AppendEntriesRequest<TypeConfig>,
         option: RPCOption,
-    ) -> Result<AppendEntriesResponse<RaftId>, RPCError<RaftId, RaftNode, RaftError<RaftId>>> {
-        let (action, limit) = (RPCTypes::AppendEntries, option.hard_ttl());
-        let (span, call) = (Span::of(&rpc), self.call(action, rpc, limit));
-        let answer = self.appends.reply(span, call).await;
-        answer.map_err(|error| self.failed(&error, action, limit))
-    }
-
-    async fn install_snapshot(
-        &mut self,
-        rpc: InstallSnapshotRequest<TypeConfig>,
-        option: RPCOption,
-    ) -> Result<InstallSnapshotResponse<RaftId>, Failed<InstallSnapshotError>> {
-        let (action, limit) = (RPCTypes::InstallSnapshot, option.hard_ttl());
-        let answer = self.call(action, rpc, limit).await;
-        match answer.map_err(|error| self.failed(&error, action, limit))? {
-            SnapshotAnswer::Taken(response) => Ok(response),
-            SnapshotAnswer::Mismatch(mismatch) => {
-                let mismatch = RaftError::APIError(InstallSnapshotError::from(mismatch));
-                Err(RPCError::RemoteError(RemoteError::new(self.target, mismatch)))
-            }
-        }
+    ) -> Result<AppendResult<TypeConfig>, Failed> {
+        let send = |mut client: Client, it| async move { client.append_entries(it).await };
+        let reply: AppendReply = self.call(pack(&rpc), &option, send).await?;
+        Ok(reply.result(&rpc).map_err(CallError::from)?)
     }
 
     async fn vote(
         &mut self,
-        rpc: VoteRequest<RaftId>,
+        rpc: VoteRequest<TypeConfig>,
         option: RPCOption,
-    ) -> Result<VoteResponse<RaftId>, RPCError<RaftId, RaftNode, RaftError<RaftId>>> {
-        let (action, limit) = (RPCTypes::Vote, option.hard_ttl());
-        let own_log = rpc.last_log_id;
-        // If openraft gives up, the task still completes the handshake for the next election.
-        let answer = tokio::spawn(self.call(action, rpc, limit)).await;
-        let answer = answer.unwrap_or_else(|error| Err(error.into()));
-        let mut answer: VoteResponse<RaftId> =
-            answer.map_err(|error| self.failed(&error, action, limit))?;
-        answer.vote_granted &= self.network.floor.admits(own_log);
-        Ok(answer)
+    ) -> Result<VoteResponse<TypeConfig>, Failed> {
+        let send = |mut client: Client, it| async move { client.vote(it).await };
+        Ok(self.counted(&rpc, self.call(pack_vote(&rpc), &option, send).await?))
     }
 
-    fn backoff(&self) -> Backoff {
-        Backoff::new(PAUSES.build())
+    async fn pre_vote(
+        &mut self,
+        rpc: VoteRequest<TypeConfig>,
+        option: RPCOption,
+    ) -> Result<VoteResponse<TypeConfig>, Failed> {
+        let send = |mut client: Client, it| async move { client.pre_vote(it).await };
+        let answer = match self.call(pack_vote(&rpc), &option, send).await {
+            // During a rolling upgrade, a voter without this call decides in the real election.
+            Err(CallError::Status(status)) if status.code() == Code::Unimplemented => {
+                VoteResponse::new(rpc.vote, None, true)
+            }
+            answer => answer?,
+        };
+        Ok(self.counted(&rpc, answer))
+    }
+
+    async fn full_snapshot(
+        &mut self,
+        vote: Vote,
+        snapshot: Snapshot,
+        cancel: impl Future<Output = ReplicationClosed> + OptionalSend + 'static,
+        option: RPCOption,
+    ) -> Result<SnapshotResponse<TypeConfig>, StreamingError<TypeConfig>> {
+        tokio::select! {
+            closed = cancel => Err(closed.into()),
+            sent = self.send_pieces(vote, snapshot, &option) => {
+                sent.map(SnapshotResponse::new).map_err(|error| Unreachable::new(&error).into())
+            }
+        }
+    }
+
+    async fn transfer_leader(
+        &mut self,
+        rpc: TransferLeaderRequest<TypeConfig>,
+        option: RPCOption,
+    ) -> Result<TransferLeaderResponse<TypeConfig>, Failed> {
+        let send = |mut client: Client, it| async move { client.transfer_leader(it).await };
+        Ok(self.call(pack(&rpc), &option, send).await?)
+    }
+
+    fn backoff(&self) -> Option<Backoff> {
+        Some(Backoff::new(PAUSES.build()))
     }
 }

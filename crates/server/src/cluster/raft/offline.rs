@@ -7,14 +7,17 @@ use std::{
     io,
 };
 
-use openraft::{CommittedLeaderId, Vote, storage::RaftStateMachine as _};
+use openraft::storage::RaftStateMachine as _;
 use store::StoreHandle;
 
 use super::{
     disk::{Disk, set},
     log::{COMMITTED, PURGED, VOTE},
     machine::{Machine, SNAPSHOT, Stored},
-    types::{ControlMachine, Entry, LogId, Member, Membership, RaftId, RaftNode, SnapshotMeta},
+    types::{
+        ControlMachine, Entry, LogId, Member, Membership, RaftId, RaftNode, SnapshotMeta, Vote,
+        log_id,
+    },
 };
 
 /// The end of a log. The greater of two would win an election.
@@ -37,7 +40,7 @@ pub(crate) async fn read<M: ControlMachine>(
     empty: M,
 ) -> io::Result<(LogEnd, M)> {
     let (mut machine, state) = Machine::open(store.clone(), empty).await?;
-    let (in_snapshot, _) = machine.applied_state().await.map_err(io::Error::other)?;
+    let (in_snapshot, _) = machine.applied_state().await?;
     let next = in_snapshot.map_or(0, |log_id| log_id.index.saturating_add(1));
     let mut entries: Vec<Entry> = Disk::new(store).entries(next..u64::MAX).await?;
     // A crash during the installation of a snapshot can leave entries of an older term behind it.
@@ -46,7 +49,10 @@ pub(crate) async fn read<M: ControlMachine>(
         return Err(io::Error::other("the Raft log does not continue from its snapshot"));
     }
     let end = entries.last().map(|entry| entry.log_id).or(in_snapshot);
-    machine.apply(entries).await.map_err(io::Error::other)?;
+    for entry in entries {
+        machine.step(entry);
+    }
+    machine.publish();
     let state = M::clone(&state.borrow());
     Ok((LogEnd(end), state))
 }
@@ -60,14 +66,14 @@ pub(crate) async fn create(
 ) -> io::Result<()> {
     const TERM: u64 = 1;
     let me = RaftId::from(node);
-    let log_id = LogId::new(CommittedLeaderId::new(TERM, me), 1);
+    let log_id = log_id(TERM, me, 1);
     let entry = |Member { node, address }| (RaftId::from(node), RaftNode { address });
     let nodes: BTreeMap<_, _> = machine.members().into_iter().map(entry).collect();
     let membership = openraft::Membership::new(vec![BTreeSet::from([me])], nodes);
+    let membership = membership.map_err(io::Error::other)?;
     let meta = SnapshotMeta {
         last_log_id: Some(log_id),
         last_membership: Membership::new(Some(log_id), membership),
-        snapshot_id: log_id.to_string(),
     };
     let values = vec![
         set(SNAPSHOT, &Stored { meta, state: machine.snapshot() })?,

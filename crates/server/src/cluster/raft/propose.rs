@@ -4,6 +4,7 @@
 
 use std::time::Duration;
 
+use openraft::async_runtime::WatchReceiver as _;
 use rpc::{client, v1::fleet_client::FleetClient};
 use tokio::time::Instant;
 use tonic::{Code, Request, Response, Status};
@@ -11,7 +12,7 @@ use wire::{Message as _, v1};
 
 use super::{
     COMMAND_BYTES_MAX, ControlMachine, ControlPlane, ProposeError, network::limited, node, service,
-    types::RaftId,
+    types::RaftId, votes,
 };
 
 /// How long a leader that fell waits for the next one to settle what it wrote.
@@ -37,7 +38,7 @@ impl<M: ControlMachine> ControlPlane<M> {
         let mut metrics = self.local.raft.metrics();
         let mut unconfirmed = false;
         loop {
-            metrics.mark_unchanged();
+            drop(metrics.borrow_and_update());
             let leader = self.leader().map(RaftId::from);
             let asked = match leader {
                 _ if self.is_follower() => self.ask_around(command, deadline).await,
@@ -111,7 +112,7 @@ impl<M: ControlMachine> ControlPlane<M> {
             self.state.borrow().members().iter().map(|it| RaftId::from(it.node)).collect()
         } else {
             let metrics = self.local.raft.metrics();
-            let metrics = metrics.borrow();
+            let metrics = metrics.borrow_watched();
             let nodes = metrics.membership_config.nodes();
             nodes.map(|(id, _)| *id).filter(|id| *id != self.me).collect()
         };
@@ -140,9 +141,10 @@ impl<M: ControlMachine> ControlPlane<M> {
     ) -> Result<v1::ControlReply, ProposeError> {
         let address = (self.network.addresses)(leader).or_else(|| {
             let metrics = self.local.raft.metrics();
-            let metrics = metrics.borrow();
-            let node = metrics.membership_config.membership().get_node(&leader);
-            node.map(|node| node.address.clone())
+            let metrics = metrics.borrow_watched();
+            // This node refuses the entries of a removed leader that has lost its vote.
+            let listed = metrics.membership_config.get_node(&leader);
+            listed.filter(|_| votes(&metrics, node(leader))).map(|it| it.address.clone())
         });
         let target = self.network.target(leader, address.ok_or(ProposeError::NoLeader)?);
         // Connected first: as long as nothing was sent, nothing can take effect.
@@ -182,7 +184,7 @@ impl<M: ControlMachine> ControlPlane<M> {
             tokio::time::sleep(self.call_timeout()).await;
         } else {
             let mut metrics = self.local.raft.metrics();
-            drop(metrics.wait_for(|metrics| metrics.current_leader != Some(leader)).await);
+            drop(metrics.wait_until(|metrics| metrics.current_leader != Some(leader)).await);
         }
         tokio::time::sleep(FALLEN_LEADER_GRACE).await;
     }

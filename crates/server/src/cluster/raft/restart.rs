@@ -3,43 +3,39 @@
 //! Such a voter has forgotten entries that it acknowledged, and cannot know that. So every voter
 //! distrusts its log after a start, until it has caught up under a leader.
 //!
-//! **Invariants.** A restarted leader needs a new election: in its old term it could give other
-//! entries the ids of those that it has lost. A restarted voter helps to elect no log that is
-//! shorter than that of a voter that it reaches. An unreachable voter delays no election for longer
-//! than one call, and a reachable one for at most [`HOLD_MAX`].
+//! **Invariants.** A restarted voter helps to elect no log that is shorter than that of a voter that
+//! it reaches. An unreachable voter delays no election for longer than one call, and a reachable one
+//! for at most [`HOLD_MAX`]. openraft makes a restarted leader win a new election: in its old term
+//! it could give other entries the ids of those that it has lost.
 
-use std::{
-    io,
-    sync::{Arc, Mutex, PoisonError},
-    time::Duration,
-};
+use std::time::Duration;
 
 use futures_util::future::join_all;
 use openraft::{
-    RaftNetwork as _, RaftNetworkFactory as _, Vote, network::RPCOption, raft::VoteRequest,
+    RaftNetworkFactory as _, RaftNetworkV2 as _, async_runtime::WatchReceiver as _,
+    network::RPCOption, raft::VoteRequest,
 };
-use store::StoreHandle;
-use tokio::time::{Instant, sleep};
+use tokio::{
+    sync::watch,
+    time::{Instant, sleep},
+};
 
 use super::{
-    Local,
-    disk::{Disk, set},
-    log::VOTE,
+    ControlMachine, Local,
     network::Network,
-    types::{LogId, RaftId, RaftNode},
+    types::{LogId, RaftId, RaftNode, TypeConfig, Vote},
 };
 
 const ASK_EVERY: Duration = Duration::from_millis(200);
 /// The voter with the longest log gets this long to win. It may be unable to reach a majority.
 const HOLD_MAX: Duration = Duration::from_secs(30);
 
-/// The shortest log that this voter helps to elect. The default admits any.
-#[derive(Clone, Default)]
-pub(crate) struct Floor(Arc<Mutex<Level>>);
+/// The shortest log that this voter helps to elect.
+#[derive(Clone)]
+pub(crate) struct Floor(watch::Sender<Level>);
 
-#[derive(Clone, Copy, Default)]
+#[derive(Clone, Copy)]
 enum Level {
-    #[default]
     Any,
     /// The other voters have not answered yet.
     Unknown,
@@ -47,6 +43,17 @@ enum Level {
 }
 
 impl Floor {
+    /// Admits any log unless this node is one of several voters.
+    pub(super) fn at_start(me: RaftId, voters: &[RaftId]) -> Self {
+        let has_peers = voters.len() > 1 && voters.contains(&me);
+        Self(watch::Sender::new(if has_peers { Level::Unknown } else { Level::Any }))
+    }
+
+    /// Waits until this voter can win an election.
+    pub(super) async fn until_known(&self) {
+        drop(self.0.subscribe().wait_for(|level| !matches!(level, Level::Unknown)).await);
+    }
+
     pub(super) fn admits(&self, last: Option<LogId>) -> bool {
         match self.level() {
             Level::Any => true,
@@ -56,37 +63,20 @@ impl Floor {
     }
 
     fn level(&self) -> Level {
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        *self.0.borrow()
     }
 
     fn set(&self, level: Level) {
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = level;
+        self.0.send_replace(level);
     }
-}
-
-/// Call it before Raft starts. It does nothing unless this node is one of several voters.
-pub(super) async fn distrust_log(
-    store: StoreHandle,
-    me: RaftId,
-    voters: &[RaftId],
-) -> io::Result<Floor> {
-    let (floor, disk) = (Floor::default(), Disk::new(store));
-    if voters.len() > 1 && voters.contains(&me) {
-        floor.set(Level::Unknown);
-        let vote: Option<Vote<RaftId>> = disk.value(VOTE).await?;
-        if let Some(vote) = vote.filter(|it| it.committed && it.leader_id.voted_for() == Some(me)) {
-            disk.commit(vec![set(VOTE, &Vote { committed: false, ..vote })?]).await?;
-        }
-    }
-    Ok(floor)
 }
 
 /// Keeps the floor at the longest log of the reachable voters, until this node has caught up.
-pub(super) async fn follow_voters(local: Local, network: Network) {
+pub(super) async fn follow_voters<M: ControlMachine>(local: Local<M>, network: Network) {
     let (floor, mut behind_since) = (&local.floor, None);
     while !matches!(floor.level(), Level::Any) {
         let longest = longest_log(&local, &network).await;
-        let own = local.raft.metrics().borrow().last_log_index;
+        let own = local.raft.metrics().borrow_watched().last_log_index;
         let is_behind = own < longest.map(|log_id| log_id.index);
         let has_leader =
             local.leads() || !local.progress.is_stalled(Instant::now().into(), network.timeout);
@@ -102,16 +92,15 @@ pub(super) async fn follow_voters(local: Local, network: Network) {
 }
 
 /// Returns a request in term 0. Every voter refuses it, and tells the end of its log.
-pub(super) fn hopeless(candidate: RaftId) -> VoteRequest<RaftId> {
+pub(super) fn hopeless(candidate: RaftId) -> VoteRequest<TypeConfig> {
     VoteRequest::new(Vote::new(0, candidate), None)
 }
 
-async fn longest_log(local: &Local, network: &Network) -> Option<LogId> {
-    let membership = local.raft.metrics().borrow().membership_config.clone();
+async fn longest_log<M: ControlMachine>(local: &Local<M>, network: &Network) -> Option<LogId> {
+    let membership = local.raft.metrics().borrow_watched().membership_config.clone();
     let others = membership.voter_ids().filter(|voter| *voter != network.me);
-    let others: Vec<(RaftId, RaftNode)> = others
-        .filter_map(|id| Some((id, membership.membership().get_node(&id)?.clone())))
-        .collect();
+    let others: Vec<(RaftId, RaftNode)> =
+        others.filter_map(|id| Some((id, membership.get_node(&id)?.clone()))).collect();
     let mut asked = Vec::new();
     for (voter, node) in others {
         let mut peer = network.clone().new_client(voter, &node).await;

@@ -11,9 +11,8 @@
 use std::{sync::Arc, time::Instant};
 
 use openraft::{
-    Vote,
-    error::{InstallSnapshotError, RaftError},
-    raft::{AppendEntriesRequest, InstallSnapshotRequest, VoteRequest},
+    async_runtime::WatchReceiver as _,
+    raft::{AppendEntriesRequest, TransferLeaderRequest, VoteRequest},
 };
 use rpc::{
     MESSAGE_BYTES_MAX,
@@ -25,16 +24,17 @@ use tonic::{Request, Response, Status};
 use wire::{
     Message as _,
     v1::{
-        ControlCommand, ProposeReply, ProposeRequest, RaftMessage, TakeLeadReply, TakeLeadRequest,
+        ControlCommand, OfferLeadReply, OfferLeadRequest, ProposeReply, ProposeRequest, RaftMessage,
     },
 };
 
 use super::{
-    COMMAND_BYTES_MAX, Local, NOT_LEADER, ProposeError, codec,
-    machine::SNAPSHOT_BYTES_MAX,
-    network::SnapshotAnswer,
+    COMMAND_BYTES_MAX, ControlMachine, Local, NOT_LEADER, ProposeError,
+    codec::{self, CodecError},
+    incoming::Incoming,
+    messages::{AppendReply, Piece, pack, unpack_vote},
     replicas::ProposalBudgets,
-    types::{LogId, Raft, RaftId, RaftRole, TypeConfig},
+    types::{LogId, Raft, RaftId, RaftRole, TypeConfig, Vote},
     votes,
 };
 
@@ -62,22 +62,23 @@ pub struct Peers {
 }
 
 /// The gRPC service.
-pub struct RaftService {
-    local: Local,
+pub struct RaftService<M: ControlMachine> {
+    local: Local<M>,
     peers: Peers,
+    incoming: Incoming,
     budgets: ProposalBudgets,
 }
 
-impl RaftService {
-    pub(crate) fn server(local: Local, peers: Peers) -> RaftServer<Self> {
+impl<M: ControlMachine> RaftService<M> {
+    pub(crate) fn server(local: Local<M>, peers: Peers) -> RaftServer<Self> {
         RaftServer::new(Self::new(local, peers)).max_decoding_message_size(MESSAGE_BYTES_MAX)
     }
 
-    pub(crate) fn new(local: Local, peers: Peers) -> Self {
-        Self { local, peers, budgets: ProposalBudgets::default() }
+    pub(crate) fn new(local: Local<M>, peers: Peers) -> Self {
+        Self { local, peers, incoming: Incoming::default(), budgets: ProposalBudgets::default() }
     }
 
-    fn raft(&self) -> &Raft {
+    fn raft(&self) -> &Raft<M> {
         &self.local.raft
     }
 
@@ -92,7 +93,7 @@ impl RaftService {
     /// The caller, as a node that may lead: a stolen replica must not win an election.
     fn identify_voter<T>(&self, request: &Request<T>) -> Result<RaftId, Status> {
         let is_heard = |caller: &Caller| {
-            !caller.removed || votes(&self.raft().metrics().borrow(), caller.node)
+            !caller.removed || votes(&self.raft().metrics().borrow_watched(), caller.node)
         };
         let Caller { node, part, removed: _ } = self.identify(request, is_heard)?;
         match part {
@@ -102,20 +103,32 @@ impl RaftService {
             }
         }
     }
+
+    /// Returns a candidate's request, or one that Raft will refuse if its log may be too short.
+    fn candidacy(&self, request: &Request<RaftMessage>) -> Result<VoteRequest<TypeConfig>, Status> {
+        let sender = self.identify_voter(request)?;
+        let rpc = unpack_vote(request.get_ref()).map_err(malformed)?;
+        check_sender(sender, &rpc.vote)?;
+        let is_admitted = self.local.floor.admits(rpc.last_log_id);
+        Ok(if is_admitted { rpc } else { super::restart::hopeless(sender) })
+    }
+}
+
+fn malformed(error: CodecError) -> Status {
+    Status::invalid_argument(error.to_string())
 }
 
 fn decode<T: serde::de::DeserializeOwned>(message: &RaftMessage) -> Result<T, Status> {
-    codec::decode(&message.payload).map_err(|error| Status::invalid_argument(error.to_string()))
+    codec::decode(&message.payload).map_err(malformed)
 }
 
 fn encode<T: Serialize>(answer: &T) -> Result<Response<RaftMessage>, Status> {
-    let payload = codec::encode(answer).map_err(|error| Status::internal(error.to_string()))?;
-    Ok(Response::new(RaftMessage { payload }))
+    pack(answer).map(Response::new).map_err(|error| Status::internal(error.to_string()))
 }
 
 /// A vote is sent by the node it is for.
-fn check_sender(sender: RaftId, vote: &Vote<RaftId>) -> Result<(), Status> {
-    if vote.leader_id.voted_for() == Some(sender) {
+fn check_sender(sender: RaftId, vote: &Vote) -> Result<(), Status> {
+    if vote.leader_id.node_id == sender {
         return Ok(());
     }
     Err(Status::permission_denied("a raft message in another node's name"))
@@ -139,21 +152,12 @@ fn check_entries(rpc: &AppendEntriesRequest<TypeConfig>) -> Result<(), Status> {
     Ok(())
 }
 
-fn check_piece(rpc: &InstallSnapshotRequest<TypeConfig>) -> Result<(), Status> {
-    let bytes = u64::try_from(rpc.data.len()).ok();
-    let end = bytes.and_then(|bytes| rpc.offset.checked_add(bytes));
-    if end.and_then(|end| usize::try_from(end).ok()).is_some_and(|end| end <= SNAPSHOT_BYTES_MAX) {
-        return Ok(());
-    }
-    Err(Status::resource_exhausted(format!("a snapshot over {SNAPSHOT_BYTES_MAX} bytes")))
-}
-
-fn stopped(error: &dyn std::error::Error) -> Status {
+pub(super) fn stopped(error: &dyn std::error::Error) -> Status {
     Status::unavailable(format!("raft does not run here: {error}"))
 }
 
 #[tonic::async_trait]
-impl raft_server::Raft for RaftService {
+impl<M: ControlMachine> raft_server::Raft for RaftService<M> {
     async fn append_entries(
         &self,
         request: Request<RaftMessage>,
@@ -163,16 +167,21 @@ impl raft_server::Raft for RaftService {
         check_sender(sender, &rpc.vote)?;
         check_entries(&rpc)?;
         self.local.heard_leader();
-        encode(&self.raft().append_entries(rpc).await.map_err(|error| stopped(&error))?)
+        let result = self.raft().append_entries(rpc).await.map_err(|error| stopped(&error))?;
+        encode(&AppendReply::of(result))
     }
 
     async fn vote(&self, request: Request<RaftMessage>) -> Result<Response<RaftMessage>, Status> {
-        let sender = self.identify_voter(&request)?;
-        let rpc: VoteRequest<RaftId> = decode(request.get_ref())?;
-        check_sender(sender, &rpc.vote)?;
-        let is_admitted = self.local.floor.admits(rpc.last_log_id);
-        let rpc = if is_admitted { rpc } else { super::restart::hopeless(sender) };
+        let rpc = self.candidacy(&request)?;
         encode(&self.raft().vote(rpc).await.map_err(|error| stopped(&error))?)
+    }
+
+    async fn pre_vote(
+        &self,
+        request: Request<RaftMessage>,
+    ) -> Result<Response<RaftMessage>, Status> {
+        let rpc = self.candidacy(&request)?;
+        encode(&self.raft().pre_vote(rpc).await.map_err(|error| stopped(&error))?)
     }
 
     async fn install_snapshot(
@@ -180,25 +189,28 @@ impl raft_server::Raft for RaftService {
         request: Request<RaftMessage>,
     ) -> Result<Response<RaftMessage>, Status> {
         let sender = self.identify_voter(&request)?;
-        let rpc: InstallSnapshotRequest<TypeConfig> = decode(request.get_ref())?;
-        check_sender(sender, &rpc.vote)?;
-        check_piece(&rpc)?;
-        encode(&match self.raft().install_snapshot(rpc).await {
-            Ok(response) => SnapshotAnswer::Taken(response),
-            Err(RaftError::APIError(InstallSnapshotError::SnapshotMismatch(mismatch))) => {
-                SnapshotAnswer::Mismatch(mismatch)
-            }
-            Err(RaftError::Fatal(fatal)) => return Err(stopped(&fatal)),
-        })
+        let piece: Piece = decode(request.get_ref())?;
+        check_sender(sender, &piece.vote)?;
+        encode(&self.incoming.receive(&self.local, piece).await?)
     }
 
-    async fn take_lead(
+    async fn transfer_leader(
         &self,
-        request: Request<TakeLeadRequest>,
-    ) -> Result<Response<TakeLeadReply>, Status> {
-        let leader = self.identify_voter(&request)?;
-        self.local.take_lead(leader, request.get_ref().term).await?;
-        Ok(Response::new(TakeLeadReply {}))
+        request: Request<RaftMessage>,
+    ) -> Result<Response<RaftMessage>, Status> {
+        let sender = self.identify_voter(&request)?;
+        let rpc: TransferLeaderRequest<TypeConfig> = decode(request.get_ref())?;
+        check_sender(sender, rpc.from_leader())?;
+        encode(&self.raft().handle_transfer_leader(rpc).await.map_err(|error| stopped(&error))?)
+    }
+
+    async fn offer_lead(
+        &self,
+        request: Request<OfferLeadRequest>,
+    ) -> Result<Response<OfferLeadReply>, Status> {
+        self.identify_voter(&request)?;
+        self.local.accept_lead().await?;
+        Ok(Response::new(OfferLeadReply {}))
     }
 
     async fn propose(
@@ -250,14 +262,14 @@ pub(super) fn reply_to(
 
 #[cfg(test)]
 mod tests {
-    use openraft::{CommittedLeaderId, EntryPayload};
+    use openraft::EntryPayload;
 
     use super::*;
-    use crate::cluster::raft::types::Entry;
+    use crate::cluster::raft::types::{self, Entry};
 
     #[test]
     fn entries_must_follow_what_they_say_they_follow() {
-        let log_id = |(term, index)| LogId::new(CommittedLeaderId::new(term, 1), index);
+        let log_id = |(term, index)| types::log_id(term, 1, index);
         let check = |previous: Option<(u64, u64)>, entries: &[(u64, u64)]| {
             let entry =
                 |at: &(u64, u64)| Entry { log_id: log_id(*at), payload: EntryPayload::Blank };
@@ -285,22 +297,5 @@ mod tests {
         assert!(check_sender(2, &Vote::new(5, 2)).is_ok());
         assert!(check_sender(3, &Vote::new(5, 2)).is_err());
         assert!(check_sender(3, &Vote::new_committed(5, 2)).is_err());
-    }
-
-    #[test]
-    fn snapshots_are_taken_up_to_their_limit() {
-        let check = |offset: u64, bytes: usize| {
-            let rpc = InstallSnapshotRequest {
-                vote: Vote::new_committed(1, 1),
-                meta: Default::default(),
-                offset,
-                data: vec![0; bytes],
-                done: true,
-            };
-            check_piece(&rpc).is_ok()
-        };
-        let max = u64::try_from(SNAPSHOT_BYTES_MAX).unwrap();
-        assert!(check(max - 1, 1) && check(max, 0));
-        assert!(!check(max, 1) && !check(u64::MAX, 1));
     }
 }

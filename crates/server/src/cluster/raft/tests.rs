@@ -1,6 +1,7 @@
 //! Clusters: what survives whom, who is heard, what is applied once.
 
 mod cluster;
+mod lead;
 mod storage;
 
 use std::{
@@ -27,7 +28,7 @@ use wire::{
 use self::cluster::{
     CLUSTER, Cluster, LIMIT, TIMING, command, create_account, done, store_identity,
 };
-use super::{ControlPlane, ProposeError, RaftRole, Start, types::RaftId};
+use super::{ControlPlane, ProposeError, RaftRole, Start, types::RaftMetrics};
 use crate::{cluster::control::Rules, crypto::pki::to_pem};
 
 /// A control plane of one node, with the rules.
@@ -177,14 +178,11 @@ async fn a_node_that_is_far_behind_gets_a_snapshot_and_keeps_it() {
     let raft = &first.plane.local.raft;
     let index = first.plane.metrics().applied_index;
     raft.trigger().snapshot().await.unwrap();
-    let taken = |metrics: &openraft::RaftMetrics<RaftId, _>| {
-        metrics.snapshot.is_some_and(|log_id| log_id.index >= index)
-    };
+    let taken =
+        |metrics: &RaftMetrics| metrics.snapshot.is_some_and(|log_id| log_id.index >= index);
     raft.wait(Some(LIMIT)).metrics(taken, "the snapshot is taken").await.unwrap();
     raft.trigger().purge_log(index).await.unwrap();
-    let purged = |metrics: &openraft::RaftMetrics<RaftId, _>| {
-        metrics.purged.is_some_and(|log_id| log_id.index >= index)
-    };
+    let purged = |metrics: &RaftMetrics| metrics.purged.is_some_and(|log_id| log_id.index >= index);
     raft.wait(Some(LIMIT)).metrics(purged, "the log is purged").await.unwrap();
 
     let accounts: Vec<u64> = (0..20).collect();

@@ -9,25 +9,23 @@ pub struct Timing {
     pub heartbeat_ms: u64,
     /// How long a follower waits for its leader at least.
     pub election_ms: u64,
-    /// How much longer each next voter waits. openraft 0.9 draws one election timeout per process:
-    /// two that drew alike would split votes for ever, so voters' ranges are kept apart.
-    pub election_step_ms: u64,
 }
 
 impl Default for Timing {
     fn default() -> Self {
-        Self { heartbeat_ms: 300, election_ms: 1200, election_step_ms: 400 }
+        Self { heartbeat_ms: 300, election_ms: 1200 }
     }
 }
 
 impl Timing {
     /// Returns the timing for round trips of up to `round_trip_ms`. The default suits 600 ms.
     pub fn for_round_trip(round_trip_ms: u64) -> Self {
-        Self {
-            heartbeat_ms: round_trip_ms / 2,
-            election_ms: 2 * round_trip_ms,
-            election_step_ms: 2 * round_trip_ms / 3,
-        }
+        Self { heartbeat_ms: round_trip_ms / 2, election_ms: 2 * round_trip_ms }
+    }
+
+    /// Returns the end of the range from which a voter draws each election timeout.
+    pub(super) fn election_max_ms(self) -> u64 {
+        self.election_ms * 4 / 3
     }
 
     /// Returns four round trips: one each for TCP, TLS and the request, and one to spare.

@@ -1,23 +1,25 @@
 //! What Raft carries, and what it is told about the machine that applies it.
 //!
-//! **Invariants.** A command shows only its length in `Debug`: the first one holds keys.
+//! **Invariants.** A command prints only its length, because the first one holds keys.
 //!
 //! **Must not know:** what a command says.
 
-use std::{fmt, io::Cursor};
+use std::fmt;
 
+use openraft::{impls::leader_id_adv, type_config::alias};
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
 /// A node's id as openraft wants it.
 pub(crate) type RaftId = u64;
-pub(crate) type Raft = openraft::Raft<TypeConfig>;
-pub(crate) type Entry = openraft::Entry<TypeConfig>;
-pub(crate) type LogId = openraft::LogId<RaftId>;
-pub(crate) type Membership = openraft::StoredMembership<RaftId, RaftNode>;
-pub(crate) type SnapshotMeta = openraft::SnapshotMeta<RaftId, RaftNode>;
-pub(crate) type StorageError = openraft::StorageError<RaftId>;
-pub(crate) type StorageIoError = openraft::StorageIOError<RaftId>;
+pub(crate) type Raft<M> = openraft::Raft<TypeConfig, super::machine::Machine<M>>;
+pub(crate) type RaftMetrics = openraft::RaftMetrics<TypeConfig>;
+pub(crate) type Entry = alias::EntryOf<TypeConfig>;
+pub(crate) type LogId = alias::LogIdOf<TypeConfig>;
+pub(crate) type Vote = alias::VoteOf<TypeConfig>;
+pub(crate) type Membership = alias::StoredMembershipOf<TypeConfig>;
+pub(crate) type Snapshot = alias::SnapshotOf<TypeConfig, Vec<u8>>;
+pub(crate) type SnapshotMeta = alias::SnapshotMetaOf<TypeConfig>;
 
 openraft::declare_raft_types!(
     /// openraft's types, as Writ uses them.
@@ -26,10 +28,12 @@ openraft::declare_raft_types!(
         R = Reply,
         NodeId = RaftId,
         Node = RaftNode,
-        Entry = openraft::Entry<TypeConfig>,
-        SnapshotData = Cursor<Vec<u8>>,
-        AsyncRuntime = openraft::TokioRuntime,
 );
+
+/// Returns the id of the entry that `leader` wrote at `index` in `term`.
+pub(crate) fn log_id(term: u64, leader: RaftId, index: u64) -> LogId {
+    LogId::new(leader_id_adv::LeaderId { term, node_id: leader }, index)
+}
 
 /// An encoded `ControlCommand`.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -42,6 +46,12 @@ pub(crate) struct Reply(pub(crate) Vec<u8>);
 impl fmt::Debug for Command {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "Command({} bytes)", self.0.len())
+    }
+}
+
+impl fmt::Display for Command {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Debug::fmt(self, f)
     }
 }
 

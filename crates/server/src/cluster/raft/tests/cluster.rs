@@ -10,6 +10,7 @@ use std::{
 };
 
 use model::Timestamp;
+use openraft::async_runtime::WatchReceiver as _;
 use rpc::{
     peer::Fingerprint,
     tls,
@@ -36,8 +37,7 @@ use crate::crypto::pki::{Authority, NodeKey, to_pem};
 pub(super) const CLUSTER: &str = "c1";
 /// Long for a command, short for a test that waits until it is over.
 pub(super) const LIMIT: Duration = Duration::from_secs(30);
-pub(super) const TIMING: Timing =
-    Timing { heartbeat_ms: 100, election_ms: 600, election_step_ms: 250 };
+pub(super) const TIMING: Timing = Timing { heartbeat_ms: 100, election_ms: 600 };
 
 /// Keeps accounts, a roster and answers; everything else is refused.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -130,7 +130,7 @@ pub(super) struct Running {
 
 /// The service, some of whose answers to proposals are lost.
 struct Lossy {
-    inner: RaftService,
+    inner: RaftService<Toy>,
     lose: Arc<AtomicUsize>,
 }
 
@@ -154,11 +154,25 @@ impl Raft for Lossy {
         self.inner.install_snapshot(request).await
     }
 
-    async fn take_lead(
+    async fn pre_vote(
         &self,
-        request: Request<v1::TakeLeadRequest>,
-    ) -> Result<Response<v1::TakeLeadReply>, Status> {
-        self.inner.take_lead(request).await
+        request: Request<RaftMessage>,
+    ) -> Result<Response<RaftMessage>, Status> {
+        self.inner.pre_vote(request).await
+    }
+
+    async fn transfer_leader(
+        &self,
+        request: Request<RaftMessage>,
+    ) -> Result<Response<RaftMessage>, Status> {
+        self.inner.transfer_leader(request).await
+    }
+
+    async fn offer_lead(
+        &self,
+        request: Request<v1::OfferLeadRequest>,
+    ) -> Result<Response<v1::OfferLeadReply>, Status> {
+        self.inner.offer_lead(request).await
     }
 
     async fn propose(
@@ -312,7 +326,7 @@ impl Running {
     /// Waits until Raft here is so.
     pub(super) async fn until(&self, is: impl Fn(&Metrics) -> bool) {
         let mut metrics = self.plane.local.raft.metrics();
-        // Not by `wait_for`, which has them borrowed while it asks: who borrows them again then
+        // Not by `wait_until`, which has them borrowed while it asks: who borrows them again then
         // waits for Raft, which waits for whoever has them.
         let waited = async {
             while !is(&self.plane.metrics()) {

@@ -4,9 +4,9 @@ use std::path::Path;
 
 use expect_test::expect;
 use openraft::{
-    CommittedLeaderId, EntryPayload, RaftSnapshotBuilder, Vote,
+    EntryPayload, RaftSnapshotBuilder, StorageError,
     storage::{RaftLogReader, RaftLogStorage, RaftLogStorageExt, RaftStateMachine},
-    testing::{StoreBuilder, Suite},
+    testing::log::{StoreBuilder, Suite},
 };
 use store::Store;
 use tempfile::TempDir;
@@ -16,7 +16,7 @@ use super::{
     super::{
         log::LogStore,
         machine::Machine,
-        types::{Command, Entry, LogId, SnapshotMeta, StorageError, TypeConfig},
+        types::{self, Command, Entry, LogId, SnapshotMeta, TypeConfig, Vote},
     },
     cluster::{Toy, create_account, store_identity},
 };
@@ -24,7 +24,9 @@ use super::{
 struct Builder;
 
 impl StoreBuilder<TypeConfig, LogStore, Machine<Toy>, (Store, TempDir)> for Builder {
-    async fn build(&self) -> Result<((Store, TempDir), LogStore, Machine<Toy>), StorageError> {
+    async fn build(
+        &self,
+    ) -> Result<((Store, TempDir), LogStore, Machine<Toy>), StorageError<TypeConfig>> {
         let dir = TempDir::new().unwrap();
         let store = Store::create(&dir.path().join("data"), store_identity(1)).unwrap();
         let (machine, _) = Machine::open(store.handle(), Toy::default()).await.unwrap();
@@ -33,9 +35,9 @@ impl StoreBuilder<TypeConfig, LogStore, Machine<Toy>, (Store, TempDir)> for Buil
     }
 }
 
-#[test]
-fn openrafts_own_storage_suite_passes() {
-    Suite::test_all(Builder).unwrap();
+#[tokio::test]
+async fn openrafts_own_storage_suite_passes() {
+    Suite::test_all(Builder).await.unwrap();
 }
 
 /// A store as a crash at this moment would leave it: a copy of its files, opened by itself.
@@ -93,7 +95,7 @@ async fn a_crash_after_any_step_keeps_vote_log_and_snapshot() {
     let store = Store::create(&dir, store_identity(1)).unwrap();
     let (mut machine, _) = Machine::open(store.handle(), Toy::default()).await.unwrap();
     let mut log = LogStore::new(store.handle());
-    let log_id = |term, index| LogId::new(CommittedLeaderId::new(term, 1), index);
+    let log_id = |term, index| types::log_id(term, 1, index);
     let entry = |term, index| {
         let command = Command(create_account(index).encode_to_vec());
         Entry { log_id: log_id(term, index), payload: EntryPayload::Normal(command) }
@@ -103,12 +105,14 @@ async fn a_crash_after_any_step_keeps_vote_log_and_snapshot() {
     shown += &left(&dir).await;
     log.blocking_append((0..6).map(|index| entry(3, index))).await.unwrap();
     shown += &left(&dir).await;
-    log.truncate(log_id(3, 4)).await.unwrap();
+    log.truncate_after(Some(log_id(3, 3))).await.unwrap();
     shown += &left(&dir).await;
     log.save_vote(&Vote::new_committed(5, 2)).await.unwrap();
     log.blocking_append((4..6).map(|index| entry(5, index))).await.unwrap();
     shown += &left(&dir).await;
-    machine.apply([entry(3, 0), entry(3, 1), entry(3, 2)]).await.unwrap();
+    for index in 0..3 {
+        machine.step(entry(3, index));
+    }
     let snapshot = machine.get_snapshot_builder().await.build_snapshot().await.unwrap();
     shown += &left(&dir).await;
     log.purge(log_id(3, 2)).await.unwrap();
@@ -123,15 +127,15 @@ async fn a_crash_after_any_step_keeps_vote_log_and_snapshot() {
     shown += &left(&dir).await;
     expect![[r#"
         vote - purged - last - entries [] applied -
-        vote T3-N1:uncommitted purged - last - entries [] applied -
-        vote T3-N1:uncommitted purged - last T3-N1-5 entries [T3-N1-0 T3-N1-1 T3-N1-2 T3-N1-3 T3-N1-4 T3-N1-5] applied -
-        vote T3-N1:uncommitted purged - last T3-N1-3 entries [T3-N1-0 T3-N1-1 T3-N1-2 T3-N1-3] applied -
-        vote T5-N2:committed purged - last T5-N1-5 entries [T3-N1-0 T3-N1-1 T3-N1-2 T3-N1-3 T5-N1-4 T5-N1-5] applied -
-        vote T5-N2:committed purged - last T5-N1-5 entries [T3-N1-0 T3-N1-1 T3-N1-2 T3-N1-3 T5-N1-4 T5-N1-5] applied T3-N1-2
-        vote T5-N2:committed purged T3-N1-2 last T5-N1-5 entries [T3-N1-3 T5-N1-4 T5-N1-5] applied T3-N1-2
-        vote T5-N2:committed purged T3-N1-2 last T5-N1-5 entries [T3-N1-3 T5-N1-4 T5-N1-5] applied T7-N1-20
-        vote T5-N2:committed purged T7-N1-20 last T7-N1-20 entries [] applied T7-N1-20
-        vote T5-N2:committed purged T7-N1-20 last T7-N1-21 entries [T7-N1-21] applied T7-N1-20
+        vote <T3-N1:-> purged - last - entries [] applied -
+        vote <T3-N1:-> purged - last T3-N1.5 entries [T3-N1.0 T3-N1.1 T3-N1.2 T3-N1.3 T3-N1.4 T3-N1.5] applied -
+        vote <T3-N1:-> purged - last T3-N1.3 entries [T3-N1.0 T3-N1.1 T3-N1.2 T3-N1.3] applied -
+        vote <T5-N2:Q> purged - last T5-N1.5 entries [T3-N1.0 T3-N1.1 T3-N1.2 T3-N1.3 T5-N1.4 T5-N1.5] applied -
+        vote <T5-N2:Q> purged - last T5-N1.5 entries [T3-N1.0 T3-N1.1 T3-N1.2 T3-N1.3 T5-N1.4 T5-N1.5] applied T3-N1.2
+        vote <T5-N2:Q> purged T3-N1.2 last T5-N1.5 entries [T3-N1.3 T5-N1.4 T5-N1.5] applied T3-N1.2
+        vote <T5-N2:Q> purged T3-N1.2 last T5-N1.5 entries [T3-N1.3 T5-N1.4 T5-N1.5] applied T7-N1.20
+        vote <T5-N2:Q> purged T7-N1.20 last T7-N1.20 entries [] applied T7-N1.20
+        vote <T5-N2:Q> purged T7-N1.20 last T7-N1.21 entries [T7-N1.21] applied T7-N1.20
     "#]].assert_eq(&shown);
     store.close().unwrap();
 }
