@@ -4,7 +4,8 @@
 use std::{fs, process::Command};
 
 const PLAN: &str = r#"{"scenario": "steady", "version": "writ", "writers": 3, "replicas": 2,
-    "time_s": 1, "rate": 20, "seed": 1, "namespaces": false, "faults": [], "freshness": "unbounded"}"#;
+    "time_s": 1, "rate": 20, "seed": 1, "namespaces": false, "faults": [],
+    "freshness": {"profile_lease_ms": 5000}}"#;
 const REFUSED_WRITE: &str = r#"{"index":0,"type":"invoke","process":0,"f":"add","value":{},"time":1,"node":1}
 {"index":1,"type":"fail","process":0,"f":"add","value":{},"time":2,"node":1,"error":"<script>"}"#;
 const LATE_WRITE: &str = r#"{"index":0,"type":"invoke","process":0,"f":"add","value":{},"time":1,"node":1}
