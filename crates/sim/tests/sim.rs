@@ -33,12 +33,16 @@ fn every_seed_keeps_every_promise() {
 fn no_choice_for_outages_lets_a_wait_hide_a_node_that_serves() {
     for choice in [Choice::Deadline, Choice::Default, Choice::Static] {
         let mut total = Counts::default();
-        for seed in 6..=10 {
+        let is_exercised = |total: &Counts| total.fenced > 0 && total.removed > 2;
+        for seed in 6..=20 {
+            if seed > 10 && is_exercised(&total) {
+                break;
+            }
             let done = run(&Plan::with_choice(seed, choice));
             assert_eq!(done.outcome, Ok(()), "seed {seed} of {choice:?}");
             total += done.counts;
         }
-        assert!(total.fenced > 0 && total.removed > 2, "{choice:?}: {total:?}");
+        assert!(is_exercised(&total), "{choice:?}: {total:?}");
     }
 }
 
