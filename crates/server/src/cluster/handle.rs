@@ -179,7 +179,8 @@ impl Cluster {
         }
     }
 
-    /// Records a writer's view of the profile. A replica calls this before it uses a key from that writer.
+    /// Records a writer's view of the profile. A replica calls this before it uses a key from that
+    /// writer.
     pub(crate) fn note_s3_keys(&self, are_shared: bool) {
         self.s3_keys_shared.fetch_or(are_shared, Ordering::SeqCst);
     }

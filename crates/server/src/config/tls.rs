@@ -171,9 +171,23 @@ impl TryFrom<String> for HostName {
 }
 
 #[cfg(test)]
+impl Config {
+    /// Returns a writer's settings with host names at both limits.
+    pub(crate) fn with_longest_names() -> Self {
+        let long = |length: usize| HostName(format!("{length}{}", "a".repeat(length - 3)));
+        let mut names: Vec<_> = (2..57).map(|last| HostName(format!("::{last}"))).collect();
+        names.extend((200..208).map(long));
+        let used: usize = names.iter().map(|name| name.0.len()).sum();
+        names.push(long(NAMES_BYTES_MAX - used));
+        let mut config = tests::config(&format!("advertise.aws = '{}a:1'", "a.".repeat(126)));
+        config.tls.names = names;
+        config
+    }
+}
+
+#[cfg(test)]
 mod tests {
     use super::*;
-    use crate::crypto::pki::{CERTIFICATE_REQUEST_BYTES_MAX, NodeKey};
 
     #[test]
     fn only_loopback_and_the_explicit_setting_give_plain_http() {
@@ -223,17 +237,9 @@ mod tests {
     }
 
     #[test]
-    fn the_longest_list_of_names_fits_a_signing_request() {
-        let long = |length: usize| HostName(format!("{length}{}", "a".repeat(length - 3)));
-        let mut names: Vec<_> = (2..57).map(|last| HostName(format!("::{last}"))).collect();
-        names.extend((200..208).map(long));
-        let used: usize = names.iter().map(|name| name.0.len()).sum();
-        names.push(long(NAMES_BYTES_MAX - used));
-        let mut config = config(&format!("advertise.aws = '{}a:1'", "a.".repeat(126)));
-        config.tls.names = names;
+    fn only_a_writer_has_names_and_only_up_to_the_limits() {
+        let mut config = Config::with_longest_names();
         assert_eq!((config.tls.names.len(), config.tls.fault(Role::Writer)), (NAMES_MAX, None));
-        let request = NodeKey::create().unwrap().request_for(&config.host_names()).unwrap();
-        assert!(request.len() <= CERTIFICATE_REQUEST_BYTES_MAX);
         assert!(config.tls.fault(Role::Replica).unwrap().contains("on the writers only"));
         config.tls.names[0].0.push('0');
         assert!(config.tls.fault(Role::Writer).is_some());
@@ -241,7 +247,7 @@ mod tests {
         assert!(config.tls.fault(Role::Writer).is_some());
     }
 
-    fn config(text: &str) -> Config {
+    pub(super) fn config(text: &str) -> Config {
         Config::effective(crate::config::Flags::default(), text).unwrap()
     }
 }

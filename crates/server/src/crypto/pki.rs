@@ -549,6 +549,13 @@ mod tests {
     }
 
     #[test]
+    fn the_longest_list_of_names_fits_a_signing_request() {
+        let names = crate::config::Config::with_longest_names().host_names();
+        let request = NodeKey::create().unwrap().request_for(&names).unwrap();
+        assert!(request.len() <= CERTIFICATE_REQUEST_BYTES_MAX);
+    }
+
+    #[test]
     fn an_identity_serves_tls() {
         let authority = Authority::create("c1", now()).unwrap();
         let key = NodeKey::create().unwrap();
