@@ -5,12 +5,14 @@
 
 use std::{sync::Arc, time::Duration};
 
-use openraft::{ServerState, async_runtime::WatchReceiver as _};
+use openraft::{ChangeMembers, ServerState, async_runtime::WatchReceiver as _};
 use tokio::sync::watch;
 
 use super::{
+    Local,
     members::{self, Configuration},
-    types::{ControlMachine, LogId, Raft, RaftId, RaftMetrics},
+    network::Network,
+    types::{ControlMachine, LogId, RaftId, RaftMetrics, RaftNode},
 };
 
 /// How long one step of a change of Raft's configuration may take before it is looked at again.
@@ -18,11 +20,12 @@ const STEP_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Brings Raft's configuration in line with the roster while this node leads.
 pub(super) async fn keep_members<M: ControlMachine>(
-    raft: Raft<M>,
+    local: Local<M>,
+    network: Network,
     mut state: watch::Receiver<Arc<M>>,
     mut stopped: watch::Receiver<bool>,
 ) {
-    let mut metrics = raft.metrics();
+    let mut metrics = local.raft.metrics();
     loop {
         let rules = Arc::clone(&state.borrow_and_update());
         let (seen, configuration) = {
@@ -36,15 +39,9 @@ pub(super) async fn keep_members<M: ControlMachine>(
         // The metrics change with each learner's reply, and each look visits every member.
         let follows_progress = step.is_some() || awaits_voter;
         if let Some(step) = step {
-            tracing::info!(?step, "the control plane's members change");
-            let taken = tokio::time::timeout(STEP_TIMEOUT, raft.change_membership(step, true));
             tokio::select! {
                 _ = stopped.changed() => return,
-                taken = taken => match taken {
-                    Ok(Ok(_)) => {}
-                    Ok(Err(error)) => tracing::debug!(%error, "retrying the membership change"),
-                    Err(_) => tracing::debug!("the membership change is slow; checking again"),
-                },
+                () = take(step, &local, &network) => {}
             }
         }
         let raft_changed = async {
@@ -56,6 +53,26 @@ pub(super) async fn keep_members<M: ControlMachine>(
             changed = raft_changed => if changed.is_err() { return },
             changed = state.changed() => if changed.is_err() { return },
         }
+    }
+}
+
+async fn take<M: ControlMachine>(
+    step: ChangeMembers<RaftId, RaftNode>,
+    local: &Local<M>,
+    network: &Network,
+) {
+    // A leader that removes itself would leave the others to wait for an election.
+    if let ChangeMembers::ReplaceAllVoters(voters) = &step
+        && !voters.contains(&network.me)
+        && local.hand_over(network).await
+    {
+        return;
+    }
+    tracing::info!(?step, "the control plane's members change");
+    match tokio::time::timeout(STEP_TIMEOUT, local.raft.change_membership(step, true)).await {
+        Ok(Ok(_)) => {}
+        Ok(Err(error)) => tracing::debug!(%error, "retrying the membership change"),
+        Err(_) => tracing::debug!("the membership change is slow; checking again"),
     }
 }
 

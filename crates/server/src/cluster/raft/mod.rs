@@ -172,6 +172,7 @@ pub(crate) struct Local<M: ControlMachine> {
     progress: Arc<progress::Progress>,
     floor: restart::Floor,
     declines_lead: Arc<AtomicBool>,
+    handover_turn: Arc<Mutex<()>>,
 }
 
 impl<M: ControlMachine> Local<M> {
@@ -215,7 +216,6 @@ pub struct ControlPlane<M: ControlMachine> {
     unheard_max: Duration,
     stop: watch::Sender<bool>,
     keeper: Mutex<Option<JoinHandle<()>>>,
-    handover_turn: Mutex<()>,
     budgets: replicas::ProposalBudgets,
 }
 
@@ -250,7 +250,6 @@ impl<M: ControlMachine> ControlPlane<M> {
         let raft = Raft::new(me, Arc::new(config), network.clone(), log, machine).await;
         let raft = raft.map_err(|error| StartError::Raft(error.to_string()))?;
         let (stop, stopped) = watch::channel(false);
-        let keeper = keep_members(raft.clone(), state.clone(), stopped);
         let unheard_max = ELECTIONS_UNHEARD_MAX * Duration::from_millis(timing.election_ms);
         let local = Local {
             raft: Opaque::new(raft),
@@ -258,7 +257,9 @@ impl<M: ControlMachine> ControlPlane<M> {
             progress: Arc::default(),
             floor: network.floor.clone(),
             declines_lead: Arc::default(),
+            handover_turn: Arc::default(),
         };
+        let keeper = keep_members(local.clone(), network.clone(), state.clone(), stopped);
         let voters = restart::follow_voters(local.clone(), network.clone());
         let keeper = Mutex::new(Some(tokio::spawn(async {
             tokio::select! {
@@ -266,19 +267,9 @@ impl<M: ControlMachine> ControlPlane<M> {
                 () = voters => {}
             }
         })));
-        let (handover_turn, budgets) = Default::default();
-        let control = Self {
-            me,
-            local,
-            network,
-            state,
-            follower,
-            unheard_max,
-            stop,
-            keeper,
-            handover_turn,
-            budgets,
-        };
+        let budgets = Default::default();
+        let control =
+            Self { me, local, network, state, follower, unheard_max, stop, keeper, budgets };
         if has_view {
             control.leave_raft().await;
         }

@@ -278,13 +278,21 @@ async fn a_node_that_leaves_the_roster_leaves_raft_even_if_it_leads() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn of_two_voters_the_one_that_leads_can_be_removed() {
+    for is_lead_declined in [false, true] {
+        remove_the_leader_of_two(is_lead_declined).await;
+    }
+}
+
+async fn remove_the_leader_of_two(is_lead_declined: bool) {
     let cluster = Cluster::new(2);
     let nodes = cluster.form(2).await;
     let leader = nodes[0].plane.leader().unwrap();
     let (stays, leaves): (Vec<_>, Vec<_>) = nodes.iter().partition(|node| node.node != leader);
+    stays[0].plane.decline_lead(is_lead_declined);
     let remove = command(C::RemoveNode(v1::RemoveNode { node: leader, epoch: 0 }));
     assert_eq!(stays[0].plane.propose(&remove, LIMIT).await, done());
     tokio::time::timeout(LIMIT, stays[0].plane.until_without(leader)).await.unwrap();
+    assert!(is_lead_declined || stays[0].plane.local.leads(), "the successor removes the leader");
     assert_eq!(stays[0].plane.propose(&create_account(5), LIMIT).await, done());
     let refused = leaves[0].plane.propose(&create_account(6), Duration::from_secs(1)).await;
     assert!(refused.is_err(), "{refused:?}");
