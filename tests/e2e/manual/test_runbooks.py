@@ -38,6 +38,14 @@ def writer(servers):
     return node
 
 
+def lose_a_third_writer(writer):
+    """Adds two writers, and kills the last one, node 3. A writer has no lease that would stop it."""
+    writers = [writer, join(writer, "writer"), join(writer, "writer")]
+    one_cluster(writers)
+    writers[-1].kill()
+    return writers[-1]
+
+
 @follows(OWN_CLUSTER, mentions=("writ dev",))
 def test_a_cluster_that_is_started_by_hand_keeps_its_secrets_private(book, documented_ports):
     home = book.servers.directory / "home"
@@ -148,12 +156,11 @@ def test_a_deletion_that_the_writer_lost_is_recovered_from_a_replica(book, serve
 
 
 @follows("operations: Remove a node")
-def test_a_replica_that_is_down_is_removed(book, writer):
-    replica = join(writer, "replica")
-    replica.kill()
-    assert replica.grpc in book.run("writ status")
-    assert "may still serve" in book.run("node remove", {"ID": 2})
-    assert "may still serve" not in book.run("--stopped", {"ID": 2})
+def test_a_writer_that_is_down_is_removed(book, writer):
+    lost = lose_a_third_writer(writer)
+    assert lost.grpc in book.run("writ status")
+    assert "may still serve" in book.run("node remove", {"ID": 3})
+    assert "may still serve" not in book.run("--stopped", {"ID": 3})
 
 
 @follows(
@@ -342,7 +349,11 @@ def test_the_checks_around_an_upgrade_pass(book, writer):
     book.run("doctor")
 
 
-@follows("profile: Change the profile", "profile: Let replicas verify signatures")
+@follows(
+    "profile: Change the profile",
+    "profile: Let replicas verify signatures",
+    mentions=("writ profile set",),
+)
 def test_a_cluster_changes_its_profile(book, writer):
     replica = join(writer, "replica")
     book.run("--lease")
@@ -379,11 +390,11 @@ def test_an_emergency_starts_and_the_doctor_reports_it(book, writer):
 
 @follows("outages: Removed nodes", mentions=("writ user disable", "writ role revoke-sessions"))
 def test_a_confirmed_stop_ends_the_tracking_of_a_removed_node(book, writer):
-    join(writer, "replica").kill()
-    writer.writ("node", "remove", "2")
+    lose_a_third_writer(writer)
+    writer.writ("node", "remove", "3")
     assert "may still serve" in book.run("writ wait")
     assert "--stopped" in book.run("doctor", status=1)
-    book.run("node remove", {"3": 2})
+    book.run("node remove")
     assert book.run("writ wait").endswith("propagated\n") and book.run("status")
 
 

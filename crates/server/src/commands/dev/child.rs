@@ -85,7 +85,7 @@ pub(super) fn spawn(
         command.env_remove(name);
     }
     if std::env::var_os("WRIT_LOG").is_none() {
-        command.env("WRIT_LOG", "warn,openraft=error,openraft::replication=off");
+        command.env("WRIT_LOG", "warn,openraft=error,openraft::replication=off,openraft::raft::api=off");
     }
     const ISSUER_URL: &str = "WRIT_WEB_IDENTITY_ISSUER_URL";
     if std::env::var_os(ISSUER_URL).is_none()
