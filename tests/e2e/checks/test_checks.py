@@ -133,10 +133,9 @@ def test_context_cannot_set_the_time_or_move_a_resource_to_another_account(clust
         assert api.verdict(subject, "shop:Drop", context=moved) == "explicit_deny"
 
 
-def test_by_default_a_check_by_name_ignores_the_resources_account(api, reader):
-    arn, key = reader
-    foreign = {"resource": f"arn:aws:shop::{OTHER}:order/1"}
-    assert (api.verdict(arn, **foreign), api.verdict(key, **foreign)) == ("allow", "implicit_deny")
+def test_another_accounts_resource_is_denied_by_name_and_by_key(api, reader):
+    for subject in reader:
+        assert api.verdict(subject, resource=f"arn:aws:shop::{OTHER}:order/1") == "implicit_deny"
 
 
 def test_context_takes_numbers_booleans_and_lists(api, iam):

@@ -93,10 +93,9 @@ def test_the_simulator_and_checks_apply_the_same_rule(iam, api, rule):
     assert api.verdict(principal, *asked, resource_account=owner, **fields) == expected
 
 
-def test_a_check_without_resource_fields_reads_only_identity_and_trust_policies(api):
-    for asked in (QUEUE, KEY):
-        assert api.verdict(ADMIN, *asked) == "allow"
-    assert api.verdict(ADMIN, *ASSUME) == "implicit_deny"
+def test_a_check_without_resource_fields_denies_where_a_resource_policy_must_allow(api):
+    for asked in (QUEUE, KEY, ASSUME):
+        assert api.verdict(ADMIN, *asked) == "implicit_deny"
     assert api.verdict(DENIED, "sts:GetCallerIdentity", "*") == "explicit_deny"
 
 

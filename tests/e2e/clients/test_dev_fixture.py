@@ -12,6 +12,7 @@ from pathlib import Path
 import boto3
 import pytest
 from support.calls import refusal
+from support.check_clients import make_api_key
 from support.cluster import NOT_PROPAGATED, ROOT, binary, dev_cluster, eventually, token_of
 from support.issuer import Issuer
 from support.python_library import HOST, SETTINGS, load_library
@@ -162,14 +163,15 @@ def test_a_success_is_stale_if_its_name_has_passed_to_another_entity(writ_dev):
     assert not writ_dev.client().check(principal=new["Arn"], action="a:b", resource="*")
 
 
-def test_the_remedy_after_a_failed_wait_is_not_the_same_prefix(writ_dev):
+def test_the_remedy_after_a_failed_wait_is_not_the_same_prefix(library, writ_dev):
+    key, _ = make_api_key(iam(writ_dev, 1, "/~all/"), "app")
     ada = iam(writ_dev, 1).create_user(UserName="ada")["User"]["Arn"]
     access = {"UserName": "ada", "PolicyArn": ADMINISTRATOR}
     iam(writ_dev, 1, "/~all/").attach_user_policy(**access)
     writ_dev.cut(4)
     code, *_ = refusal(iam(writ_dev, 1, "/~all/").detach_user_policy, **access)
     assert code == "PropagationTimeout"
-    assert writ_dev.client().check(principal=ada, action="a:b", resource="*")
+    assert library.Client(writ_dev.endpoint, key).check(principal=ada, action="a:b", resource="*")
     [found] = writ_dev.stale_answers()
     assert (found["kind"], found["remedy"]["prefix"]) == ("stale-allow", None)
     assert "PropagationTimeout" in found["remedy"]["text"]

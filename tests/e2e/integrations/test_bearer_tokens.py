@@ -32,7 +32,7 @@ MAPPINGS = {
 
 
 @contextlib.contextmanager
-def open_shop(directory):
+def open_shop(directory, *replica_flags):
     with contextlib.ExitStack() as stack:
         host = Host(directory)
         stack.callback(host.stop)
@@ -46,7 +46,7 @@ def open_shop(directory):
         config = directory / "writ.toml"
         config.write_text((EXAMPLES / "proxies/writ.toml").read_text() + "".join(rules))
         trust = ["--web-identity-ca-file", host.ca_file, "--web-identity-private-addresses"]
-        with open_site(directory, "--config", config, *trust) as site:
+        with open_site(directory, "--config", config, *trust, *replica_flags) as site:
             site.host, site.config, site.provider, site.claim = host, config, arn, f"{name}:"
             site.token = lambda sub="ada", **claims: host.issuer.token(sub=sub, **claims)
             site.iam.create_open_id_connect_provider(
@@ -275,7 +275,7 @@ def test_a_known_token_follows_the_user_the_provider_and_the_rules(tmp_path):
 
 
 def test_a_replica_needs_neither_a_writer_nor_the_provider_once_it_has_the_keys(tmp_path):
-    with open_shop(tmp_path) as site:
+    with open_shop(tmp_path, "--checks-static") as site:
         assert authorize(site, site.token())["allowed"]
         pages, withdrawn = dict(site.host.pages), site.token()
 

@@ -39,7 +39,7 @@ def writer(servers):
 
 
 def lose_a_third_writer(writer):
-    """Adds two writers, and kills the last one, node 3. A writer has no lease that would stop it."""
+    """Adds two writers, and kills node 3. Unlike a replica, it has no lease."""
     writers = [writer, join(writer, "writer"), join(writer, "writer")]
     one_cluster(writers)
     writers[-1].kill()

@@ -73,7 +73,7 @@ def test_every_node_lists_the_same_causes_and_reports_the_withheld_access(cluste
     lists = [causes(cluster, "--endpoint", cluster.grpc(n)) for n in cluster.numbers()]
     assert all(one == lists[0] for one in lists) and len(lists[0]) == 3
     assert {cause["changes"][0]["action"] for cause in lists[0]} == {"DisableUser"}
-    listed = run(cluster, "conflicts", "list")
+    listed = run(cluster, "conflicts", "list")["conflicts"]
     assert sum(cause["conflict_count"] for cause in lists[0]) == len(listed) > 1000
     assert cluster.metric(1, "writ_conflicts_withholding") > 1000
     assert "access is withheld by open conflicts" in cluster.writ("doctor").stdout

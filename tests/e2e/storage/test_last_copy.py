@@ -8,7 +8,7 @@ from support.check_clients import Http, make_api_key
 from support.cluster import START_SECONDS, eventually
 from support.restored import fails, succeeds, users
 from support.seeds import members, seeded
-from support.servers import ACCOUNT
+from support.servers import ACCOUNT, PERMIT_STATIC
 
 KEPT = "may hold writes that this cluster lacks"
 
@@ -172,8 +172,8 @@ def test_a_removed_writer_can_be_the_only_survivor(servers):
 @pytest.mark.parametrize("end", ["stop", "kill"])
 def test_staleness_counts_from_the_last_contact_before_a_restart(servers, end):
     (writer,), flags = seeded(servers, 1)
-    writer.start().ready().create_account()
-    replica = servers.add("--role", "replica", *flags).start().ready()
+    writer.start(PERMIT_STATIC).ready().create_account()
+    replica = servers.add("--role", "replica", *flags).start_static()
     key, _ = make_api_key(writer.iam("~all/"), "app")
 
     def last_contact():

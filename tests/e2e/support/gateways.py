@@ -20,7 +20,7 @@ from botocore.credentials import Credentials
 
 from support import programs
 from support.cluster import ROOT, START_SECONDS, answers_200, eventually
-from support.servers import ACCOUNT, Servers
+from support.servers import ACCOUNT, PERMIT_STATIC, Servers
 
 EXAMPLES = ROOT / "examples"
 PROXIES = ["nginx", "caddy", "traefik", "envoy"]
@@ -55,10 +55,13 @@ class Site:
 
     def __init__(self, servers, flags):
         self.servers = servers
-        self.writer = servers.writer("--init").start().ready().create_account()
+        is_static = "--checks-static" in flags
+        terms = [PERMIT_STATIC] if is_static else []
+        self.writer = servers.writer("--init", *terms).start().ready().create_account()
         token = self.writer.writ("token", "create", "--role", "replica").strip()
         join = ["--role", "replica", "--join", self.writer.grpc, "--join-token", token]
-        self.replica = servers.add(*join, *flags).start().ready()
+        replica = servers.add(*join, *flags)
+        self.replica = replica.start_static() if is_static else replica.start().ready()
         self.url = f"http://{self.replica.aws}"
         self.ca_file = None
         self.ports = iter(range(servers.base_port + 16, servers.base_port + 64))

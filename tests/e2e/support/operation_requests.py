@@ -161,6 +161,8 @@ def request(site: SimpleNamespace, name: str, requester: str | None = None) -> J
             return {"account_id": site.cluster.account_id}
         case "RemoveNode" | "ListUnsharedWrites" | "ResubmitWrites":
             return {"node": 99}
+        case "SetClusterProfile":
+            return {"profile": {"lease_ms": 5000, "regions": ["us-east-1"]}}
         case "RotateKey":
             return {"kind": "KEY_KIND_SESSION"}
         case "RotateCa":
