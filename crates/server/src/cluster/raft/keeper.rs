@@ -17,6 +17,8 @@ use super::{
 
 /// How long one step of a change of Raft's configuration may take before it is looked at again.
 const STEP_TIMEOUT: Duration = Duration::from_secs(10);
+/// The pause after a refusal, which itself changes the metrics and would so cause the next attempt.
+const RETRY_AFTER: Duration = Duration::from_millis(100);
 
 /// Brings Raft's configuration in line with the roster while this node leads.
 pub(super) async fn keep_members<M: ControlMachine>(
@@ -68,10 +70,13 @@ async fn take<M: ControlMachine>(
     {
         return;
     }
-    tracing::info!(?step, "the control plane's members change");
-    match tokio::time::timeout(STEP_TIMEOUT, local.raft.change_membership(step, true)).await {
-        Ok(Ok(_)) => {}
-        Ok(Err(error)) => tracing::debug!(%error, "retrying the membership change"),
+    let change = local.raft.change_membership(step.clone(), true);
+    match tokio::time::timeout(STEP_TIMEOUT, change).await {
+        Ok(Ok(_)) => tracing::info!(?step, "the control plane's members have changed"),
+        Ok(Err(error)) => {
+            tracing::debug!(%error, "retrying the membership change");
+            tokio::time::sleep(RETRY_AFTER).await;
+        }
         Err(_) => tracing::debug!("the membership change is slow; checking again"),
     }
 }
