@@ -19,7 +19,10 @@ use thiserror::Error;
 use tokio::time::{Instant, sleep, timeout_at};
 use wire::{transaction::encode_vector, v1};
 
-use super::{AHEAD_MS, Authenticator, replica::DERIVE_WITHIN};
+use super::{
+    AHEAD_MS, Authenticator,
+    replica::{DERIVE_WITHIN, may_keep_keys},
+};
 use crate::{
     cluster::{Cluster, control::Rules},
     engine::handle::Stopping,
@@ -309,8 +312,8 @@ impl Fetcher<'_> {
         });
         let reply = reply.await?.map_err(FetchError::NoWriter)?;
         self.cluster.note_s3_keys(reply.s3_keys_shared);
-        let v1::Days { start, end } =
-            reply.granted.filter(|_| !reply.scopes.is_empty()).unwrap_or_default();
+        let is_granted = !reply.scopes.is_empty() && may_keep_keys(self.cluster);
+        let v1::Days { start, end } = reply.granted.filter(|_| is_granted).unwrap_or_default();
         Ok((start..end, decode_scopes(reply.scopes), reply.keys))
     }
 }

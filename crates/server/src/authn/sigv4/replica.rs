@@ -51,6 +51,12 @@ impl Weighter<CacheKey, Arc<Session>> for SessionBytes {
     }
 }
 
+/// Without a stored profile the default terms grant no key, but a writer of the previous release
+/// sends every key.
+pub(super) fn may_keep_keys(cluster: &Cluster) -> bool {
+    cluster.rules().0.profile().is_some()
+}
+
 /// The key material that a replica has received from writers.
 pub(super) struct ReplicaKeys {
     pub(super) day_keys: DayKeyStore,
@@ -152,7 +158,14 @@ impl ReplicaKeys {
         let mut reply = reply.await?.map_err(Unauthenticated::NoWriter)?;
         self.cluster.note_s3_keys(reply.s3_keys_shared);
         if let Some(key) = reply.signing_key.take().and_then(|key| key.try_into().ok()) {
-            return Ok((Some(SigningKey::from_bytes(Secret::new(key))), reply));
+            let key = SigningKey::from_bytes(Secret::new(key));
+            if may_keep_keys(&self.cluster) {
+                return Ok((Some(key), reply));
+            }
+            if !key.verifies(&message.string_to_sign, &message.signature) {
+                return Err(AuthError::SignatureDoesNotMatch.into());
+            }
+            return Ok((None, v1::DeriveSigningKeyReply { day_keys: None, ..reply }));
         }
         Err(match reply.verification() {
             Verification::Valid => return Ok((None, reply)),
