@@ -67,6 +67,7 @@ def test_a_removed_setting_names_its_upgrade_step(servers, tmp_path, key, value,
     name, text = key.replace(".", "_"), value.strip('"[]')
     for flags, env in [
         (["--config", tmp_path / "writ.toml"], {}),
+        (["--config", tmp_path / "writ.toml"], {"WRIT_PROFILE_NAME": "production"}),
         ([f"--{name.replace('_', '-')}={text}"], {}),
         ([], {f"WRIT_{name.upper()}": text}),
     ]:

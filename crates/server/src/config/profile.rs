@@ -1,5 +1,7 @@
 //! The profile of a new cluster: the `[profile]` table, and its flags.
 
+use std::collections::BTreeSet;
+
 use aws_api::{
     audit::trail::RESERVED_REGION,
     sigv4::{API_SERVICES, RPC_SERVICES, is_service},
@@ -80,9 +82,9 @@ impl ProfileSettings {
                 ("`profile.lease_ms`", own.lease_ms != other.lease_ms),
                 ("`profile.deadline`", own.deadline_for_all != other.deadline_for_all),
                 ("`profile.static_for`", own.static_ms != other.static_ms),
-                ("`profile.services`", own.services != other.services),
-                ("`profile.regions`", own.regions != other.regions),
-                ("`profile.accounts`", own.accounts != other.accounts),
+                ("`profile.services`", !is_same_set(&own.services, &other.services)),
+                ("`profile.regions`", !is_same_set(&own.regions, &other.regions)),
+                ("`profile.accounts`", !is_same_set(&own.accounts, &other.accounts)),
             ]
         };
         let both = differs(stored).into_iter().zip(differs(&wire::default_profile()));
@@ -129,6 +131,10 @@ impl ProfileSettings {
             static_ms: static_for.ms(),
         }
     }
+}
+
+fn is_same_set<T: Ord>(one: &[T], other: &[T]) -> bool {
+    BTreeSet::from_iter(one) == BTreeSet::from_iter(other)
 }
 
 /// Returns the first rule that a profile breaks.
@@ -182,5 +188,16 @@ mod tests {
         let stored = v1::Profile { lease_ms: 900, static_ms: 999, ..wire::default_profile() };
         let own = ProfileSettings { lease_ms: 900, deadline: Deadline::All, ..Default::default() };
         assert_eq!(own.differences(&stored), ["`profile.deadline`"]);
+    }
+
+    #[test]
+    fn the_order_of_a_list_is_no_difference() {
+        let with = |services: &[&str]| ProfileSettings {
+            services: services.iter().map(|&name| name.to_owned()).collect(),
+            ..Default::default()
+        };
+        let stored = with(&["s3", "orders"]).message();
+        assert!(with(&["orders", "s3"]).differences(&stored).is_empty());
+        assert_eq!(with(&["s3"]).differences(&stored), ["`profile.services`"]);
     }
 }

@@ -61,8 +61,9 @@ impl RemovedFlags {
         let refused = REMOVED.iter().zip(&self.0).filter(|(row, flag)| {
             let in_file =
                 row.key.split_once('.').and_then(|(table, key)| file.get(table)?.get(key));
-            let value = flag.as_deref().or(in_file.map(|value| value.as_str().unwrap_or_default()));
-            value.is_some() && value != row.passes
+            // A flag does not hide the file's value, because a reload reads the file alone.
+            let values = [flag.as_deref(), in_file.map(|value| value.as_str().unwrap_or_default())];
+            values.into_iter().any(|value| value.is_some() && value != row.passes)
         });
         let step = |Removed { key, flag, variable, step, .. }: &Removed| {
             format!("remove `{key}` (--{flag}, {variable}): {step}")

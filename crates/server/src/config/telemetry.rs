@@ -29,7 +29,8 @@ impl Default for Log {
     fn default() -> Self {
         Self {
             format: LogFormat::Human,
-            filter: "info,openraft=error,openraft::replication=off,openraft::raft::api=off".to_owned(),
+            filter: "info,openraft=error,openraft::replication=off,openraft::raft::api=off"
+                .to_owned(),
         }
     }
 }
