@@ -33,7 +33,12 @@ impl ControlState {
         if self.feature_level() < ADOPTION_LEVEL {
             return Err(ControlRefusal::Malformed);
         }
-        if self.profile.is_some() { done() } else { self.set_profile(Some(profile)) }
+        if self.profile.is_none() {
+            self.set_profile(Some(profile))?;
+            // As in a new cluster, the epoch 0 says that the terms come from the settings.
+            self.profile = Some(v1::Profile { epoch: 0, ..profile.clone() });
+        }
+        done()
     }
 
     pub(super) fn set_profile(&mut self, profile: Option<&v1::Profile>) -> Applied {
@@ -76,5 +81,6 @@ mod tests {
             state.adopt_profile(&terms(lease_ms)).unwrap();
         }
         assert_eq!((state.lease_ms(), state.awaits_profile()), (900, false));
+        assert_eq!(state.profile().map(|profile| profile.epoch), Some(0));
     }
 }

@@ -18,7 +18,7 @@ use crate::{
 /// The pause before the next look at a cluster without a profile.
 const LOOK_EVERY: Duration = Duration::from_millis(500);
 
-/// The settings that differ from the profile with which the cluster was founded.
+/// The settings that differ from the cluster's first profile.
 #[derive(Debug, Error)]
 #[error(
     "the cluster's profile differs from {}, and `[profile]` only applies to a new cluster: start \
@@ -39,15 +39,22 @@ pub(crate) async fn follow(
 ) -> Result<(), Ignored> {
     tokio::select! {
         () = stop.stopped() => return Ok(()),
-        Ok(stored) = stored(&cluster, &settings) => {
-            if cluster.local.role == Role::Replica && own_lease_ms > stored.lease_ms {
+        Ok((stored, is_just_adopted)) = stored(&cluster, &settings) => {
+            if cluster.local.role == Role::Writer && own_lease_ms > 0 {
+                tracing::warn!("`checks.lease_ms` is for read replicas: see `profile.deadline`");
+            } else if own_lease_ms > stored.lease_ms {
                 tracing::warn!(stored.lease_ms, "the profile's lease overrides `checks.lease_ms`");
             }
-            let settings = settings.differences(&stored);
-            if !settings.is_empty() && stored.epoch == 0 {
-                return Err(Ignored(settings));
-            } else if !settings.is_empty() {
-                tracing::warn!(?settings, "`writ profile set` has overridden these settings");
+            match settings.differences(&stored) {
+                settings if settings.is_empty() => {}
+                settings if stored.epoch > 0 => {
+                    tracing::warn!(?settings, "`writ profile set` has overridden these settings");
+                }
+                // Several serving nodes would otherwise exit in the same moment.
+                settings if is_just_adopted => {
+                    tracing::error!(error = %Ignored(settings), "this node will not start again");
+                }
+                settings => return Err(Ignored(settings)),
             }
         }
     }
@@ -55,20 +62,22 @@ pub(crate) async fn follow(
     Ok(())
 }
 
-/// Returns the stored profile, once there is one and this node has caught up.
+/// Returns the stored profile, once there is one and this node has caught up. The flag says that the
+/// node had served before.
 async fn stored(
     cluster: &Cluster,
     settings: &ProfileSettings,
-) -> Result<wire::v1::Profile, Stopping> {
+) -> Result<(wire::v1::Profile, bool), Stopping> {
     let core = &cluster.core;
     let is_current = |node: &Node| {
         node.serves() && node.check_fresh_to_serve(core.now()) != Err(Stale::CatchingUp)
     };
     core.until(is_current).await?;
+    let is_awaited = cluster.rules().0.profile().is_none();
     loop {
         let rules = cluster.rules();
         if let Some(profile) = rules.0.profile() {
-            return Ok(profile.clone());
+            return Ok((profile.clone(), is_awaited));
         }
         if rules.0.awaits_profile() && cluster.control.leader() == Some(cluster.local.node) {
             let command = Command::AdoptProfile(settings.message());

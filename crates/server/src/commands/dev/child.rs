@@ -85,7 +85,10 @@ pub(super) fn spawn(
         command.env_remove(name);
     }
     if std::env::var_os("WRIT_LOG").is_none() {
-        command.env("WRIT_LOG", "warn,openraft=error,openraft::replication=off,openraft::raft::api=off");
+        command.env(
+            "WRIT_LOG",
+            "warn,openraft=error,openraft::replication=off,openraft::raft::api=off",
+        );
     }
     const ISSUER_URL: &str = "WRIT_WEB_IDENTITY_ISSUER_URL";
     if std::env::var_os(ISSUER_URL).is_none()
@@ -112,8 +115,8 @@ pub(super) fn spawn(
     }
     if place.role == Role::Writer {
         let kek: PathBuf = layout.kek_file();
-        // The shared settings may ask for static replicas.
-        command.arg("--kek-file").arg(kek).arg("--checks-static=false");
+        // The shared settings may have terms for the replicas.
+        command.arg("--kek-file").arg(kek).args(["--checks-static=false", "--checks-lease-ms=0"]);
     } else if layout.has_static_replicas {
         command.arg("--checks-static");
     }
