@@ -61,7 +61,14 @@ def collector():
         yield collector
 
 
-def test_a_rolling_upgrade_under_load_loses_nothing(collector, cluster, monkeypatch):
+@pytest.mark.parametrize("leader", ["released", "upgraded"])
+@pytest.mark.parametrize("profile", ["compatible", "production"])
+def test_a_rolling_upgrade_under_load_loses_nothing(
+    collector, cluster, monkeypatch, profile, leader
+):
+    """`leader` is the version that leads while only one writer still runs the release."""
+    if profile == "production":
+        succeeds(cluster.writ("profile", "set", "production"))
     monkeypatch.setenv("WRIT_OTLP_ENDPOINT", collector.url)
     cluster.iam(1).create_user(UserName="before")
     key = cluster.iam(1, prefix="~all").create_access_key(UserName="before")["AccessKey"]
@@ -94,8 +101,16 @@ def test_a_rolling_upgrade_under_load_loses_nothing(collector, cluster, monkeypa
             sts = cluster.sts(reader, key["AccessKeyId"], key["SecretAccessKey"])
             assert sts.get_caller_identity()["Arn"].endswith("/before")
 
-    for number in cluster.numbers():
+    last = leader_of(cluster)
+    for number in set(cluster.numbers()) - {last}:
         change_version(number, Path(RELEASED).resolve(), binary())
+    if leader == "upgraded":
+        with load.running():
+            replace(cluster, last, Path(RELEASED).resolve(), load, awaits_election=True)
+    assert (leader_of(cluster) == last) == (leader == "released")
+    with load.running():
+        assert cluster.iam(last, prefix="~confirmed").create_user(UserName="through-raft")
+    change_version(last, Path(RELEASED).resolve(), binary())
     level = await_current_level(cluster)
     eventually(lambda: Client(cluster).sign_in("ada").status_code == 303, START_SECONDS)
     sessions.add_and_use_all()
@@ -147,6 +162,18 @@ def test_waits_stay_true_beside_an_old_and_a_new_replica(servers, monkeypatch):
         replica.stop()
         start(replica, new)
     check_waits()
+
+
+def test_an_upgraded_replica_keeps_no_key_of_a_released_writer(cluster):
+    kill_and_choose(cluster, REPLICA, binary())
+    cluster.restart(REPLICA)
+    assert cluster.sts(REPLICA).get_caller_identity()
+    with pytest.raises(ClientError, match="SignatureDoesNotMatch"):
+        cluster.sts(REPLICA, cluster.administrator.access_key_id, "x" * 40).get_caller_identity()
+    for number in WRITER_NUMBERS:
+        cluster.kill(number)
+    with pytest.raises(ClientError, match="no writer can be asked for the signing key"):
+        cluster.sts(REPLICA).get_caller_identity()
 
 
 def test_both_versions_grant_and_a_node_below_the_clusters_level_refuses(cluster):
@@ -261,7 +288,7 @@ def refuses(cluster, number, key, process) -> bool:
     return refused.errisinstance(ClientError) or process.poll() is not None
 
 
-def replace(cluster, number: int, new: Path, load: "Load"):
+def replace(cluster, number: int, new: Path, load: "Load", awaits_election=False):
     # The command line cannot be read after the exit.
     cluster.node_command(number)
     pid = cluster.node(number).pid
@@ -271,6 +298,9 @@ def replace(cluster, number: int, new: Path, load: "Load"):
     # This waits for the node's ports.
     kill_and_choose(cluster, number, new)
     load.advance()
+    if awaits_election:
+        other = min(set(WRITER_NUMBERS) - {number})
+        eventually(lambda: leader_of(cluster, other) != number, START_SECONDS, "another leader")
     cluster.restart(number)
     load.down = None
 
@@ -280,6 +310,10 @@ def kill_and_choose(cluster, number: int, new: Path):
     command = [str(new), *cluster.node_command(number)[1:]]
     cluster.kill(number)
     (cluster.directory / f"command-{number}.json").write_text(json.dumps(command))
+
+
+def leader_of(cluster, asked: int = 1) -> int:
+    return int(eventually(lambda: cluster.metric(asked, "writ_raft_leader"), START_SECONDS))
 
 
 def program(cluster, number: int) -> Path:
