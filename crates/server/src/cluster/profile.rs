@@ -62,8 +62,8 @@ pub(crate) async fn follow(
     Ok(())
 }
 
-/// Returns the stored profile, once there is one and this node has caught up. The flag says that the
-/// node had served before.
+/// Returns the stored profile, once there is one and this node has caught up. The flag says that
+/// the node had served before.
 async fn stored(
     cluster: &Cluster,
     settings: &ProfileSettings,

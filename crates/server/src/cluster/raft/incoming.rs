@@ -70,9 +70,9 @@ fn check(piece: &Piece) -> Result<(), Status> {
     Ok(())
 }
 
-/// Deletes the entries that lie before a snapshot's `end` but come from a later term. They can never
-/// be committed. openraft 0.10.2 keeps them if the log is shorter than the snapshot, and a crash
-/// during the installation would then leave a log that seems to be ahead of the state.
+/// Deletes the entries that lie before a snapshot's `end` but come from a later term. They can
+/// never be committed. openraft 0.10.2 keeps them if the log is shorter than the snapshot, and a
+/// crash during the installation would then leave a log that seems to be ahead of the state.
 async fn drop_contradicted<M: ControlMachine>(
     local: &Local<M>,
     vote: Vote,

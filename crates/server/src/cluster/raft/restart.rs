@@ -3,10 +3,10 @@
 //! Such a voter has forgotten entries that it acknowledged, and cannot know that. So every voter
 //! distrusts its log after a start, until it has caught up under a leader.
 //!
-//! **Invariants.** A restarted voter helps to elect no log that is shorter than that of a voter that
-//! it reaches. An unreachable voter delays no election for longer than one call, and a reachable one
-//! for at most [`HOLD_MAX`]. openraft makes a restarted leader win a new election: in its old term
-//! it could give other entries the ids of those that it has lost.
+//! **Invariants.** A restarted voter helps to elect no log that is shorter than that of a voter
+//! that it reaches. An unreachable voter delays no election for longer than one call, and a
+//! reachable one for at most [`HOLD_MAX`]. openraft makes a restarted leader win a new election: in
+//! its old term it could give other entries the ids of those that it has lost.
 
 use std::time::Duration;
 
