@@ -17,8 +17,9 @@ use std::{
 use http::Uri;
 use hyper_util::{client::legacy::connect::HttpConnector, rt::TokioIo};
 use rustls::{
-    ClientConfig, Error, RootCertStore, ServerConfig,
+    ClientConfig, Error, NamedGroup, RootCertStore, ServerConfig,
     client::{WebPkiServerVerifier, danger::ServerCertVerifier as _},
+    crypto::CryptoProvider,
     pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime, pem::PemObject as _},
     server::WebPkiClientVerifier,
 };
@@ -72,7 +73,7 @@ impl Credentials {
             .with_no_client_auth()
             .with_cert_resolver(server.cert_resolver.clone());
         http.alpn_protocols = vec![b"http/1.1".to_vec()];
-        let client = ClientConfig::builder_with_provider(provider())
+        let client = ClientConfig::builder_with_provider(with_small_handshake())
             .with_safe_default_protocol_versions()?
             .with_root_certificates(roots);
         let mut anonymous = client.clone().with_no_client_auth();
@@ -235,6 +236,14 @@ fn roots(ca_pem: &str) -> Result<Arc<RootCertStore>, Error> {
     let mut roots = RootCertStore::empty();
     certificates(ca_pem).into_iter().try_for_each(|ca| roots.add(ca))?;
     Ok(Arc::new(roots))
+}
+
+/// Prefers X25519. A post-quantum key share fills a whole packet, so on a link that drops large
+/// packets no handshake would end, and the node could not name that fault.
+fn with_small_handshake() -> Arc<CryptoProvider> {
+    let mut provider = Arc::unwrap_or_clone(provider());
+    provider.kx_groups.sort_by_key(|group| group.name() != NamedGroup::X25519);
+    Arc::new(provider)
 }
 
 fn unusable(cause: impl fmt::Display) -> Error {
