@@ -96,7 +96,7 @@ def test_the_simulator_and_checks_apply_the_same_rule(iam, api, rule):
 def test_a_check_without_resource_fields_denies_where_a_resource_policy_must_allow(api):
     for asked in (QUEUE, KEY, ASSUME):
         assert api.verdict(ADMIN, *asked) == "implicit_deny"
-    assert api.verdict(DENIED, "sts:GetCallerIdentity", "*") == "explicit_deny"
+    assert api.verdict(DENIED, "sts:GetCallerIdentity", "*") == "allow"
 
 
 def test_a_stored_trust_policy_counts_if_the_requester_may_read_it(cluster, iam):

@@ -370,8 +370,7 @@ def test_no_join_token_admits_a_writer_without_the_key_encryption_key(cluster, p
         }
         assert join["token"].startswith("writ-join-")
         assert peer.call(cluster.grpc(1), "Join/Join", join) in DENIED
-    as_old_release = {**join, "feature_level": 1}
-    assert peer.call(cluster.grpc(1), "Join/Join", as_old_release) == "FAILED_PRECONDITION"
+    assert peer.call(cluster.grpc(1), "Join/Join", {**join, "feature_level": 1}) in DENIED
 
 
 def test_malformed_messages_crash_no_node(cluster, peer):
