@@ -226,7 +226,7 @@ fn violations_error(violations: &[Violation]) -> ApiError {
 /// reads all its parameters first and then asks for all of them at once:
 ///
 /// ```
-/// # use aws_api::{ApiError, form::Form};
+/// # use aws_api::{ApiError, protocol::form::Form};
 /// # use model::{Path, UserName};
 /// struct CreateUser {
 ///     user_name: UserName,
