@@ -238,11 +238,11 @@ fn roots(ca_pem: &str) -> Result<Arc<RootCertStore>, Error> {
     Ok(Arc::new(roots))
 }
 
-/// Prefers X25519. A post-quantum key share fills a whole packet, so on a link that drops large
-/// packets no handshake would end, and the node could not name that fault.
+/// Offers only X25519. A post-quantum key share fills a whole packet, so no handshake would end on
+/// a link that drops large packets, and the node could not name that fault.
 fn with_small_handshake() -> Arc<CryptoProvider> {
     let mut provider = Arc::unwrap_or_clone(provider());
-    provider.kx_groups.sort_by_key(|group| group.name() != NamedGroup::X25519);
+    provider.kx_groups.retain(|group| group.name() == NamedGroup::X25519);
     Arc::new(provider)
 }
 
