@@ -9,8 +9,6 @@ use crate::history::{Fault, Function, Function::*, History, MS, Op, name};
 const CLOCK_CACHE: u64 = 2000 * MS;
 /// Covers the rounding of a reported end to the history's clock.
 const ROUNDING: u64 = 5 * MS;
-/// The faults that keep all news from their one target. Only a replica's lease stops its answers.
-const CUTS: [Fault; 3] = [Fault::DropOne, Fault::ResetOne, Fault::DropOneWay];
 const PROBES: [Function; 2] = [Check, UseSession];
 
 pub(super) fn grants<'h>(history: &'h History, verdict: &mut Verdict<'h>) {
@@ -40,8 +38,9 @@ pub(super) fn grants<'h>(history: &'h History, verdict: &mut Verdict<'h>) {
             }
         }
     }
-    let plans_cut = CUTS.iter().any(|fault| history.plan.faults.contains(fault));
-    let has_cut = plans_cut || history.windows.iter().any(|window| CUTS.contains(&window.fault));
+    let plans_cut = history.plan.faults.iter().any(|fault| fault.isolates_any_node());
+    let has_cut =
+        plans_cut || history.windows.iter().any(|window| window.fault.isolates_any_node());
     for (f, (all, cut_off)) in denials {
         let f = name(f);
         verdict

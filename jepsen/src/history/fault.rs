@@ -118,6 +118,11 @@ impl Fault {
         matches!(self, DropOne | DropOneWay | ResetOne | IsolateReplica | DropLeader | DropRegion)
     }
 
+    /// Whether the fault keeps all news from one node of any role.
+    pub(crate) fn isolates_any_node(self) -> bool {
+        matches!(self, Self::DropOne | Self::DropOneWay | Self::ResetOne)
+    }
+
     /// Whether the target keeps its connections, but transactions reach it slowly or never.
     pub(crate) fn clogs_link(self) -> bool {
         use Fault::*;

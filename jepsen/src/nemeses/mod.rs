@@ -46,7 +46,7 @@ pub(crate) async fn run(run: &Run<'_>, workloads: &Workloads<'_>) -> Result<()> 
     if steps.is_empty() {
         sleep_until(end).await;
     }
-    let count = steps.len();
+    let (count, mut has_cut_writer) = (steps.len(), false);
     for number in (0..).take_while(|number| *number < count || Instant::now() < end) {
         let position = number % count;
         if position == 0 {
@@ -54,6 +54,11 @@ pub(crate) async fn run(run: &Run<'_>, workloads: &Workloads<'_>) -> Result<()> 
         }
         let mut order: Vec<Host> = run.plan.hosts().collect();
         nemesis.rng.shuffle(&mut order);
+        // `grants` needs a cut-off node that verifies a session, which a replica cannot.
+        if !has_cut_writer && steps[position][0].isolates_any_node() {
+            order.sort_by_key(|host| !run.plan.is_writer(*host));
+            has_cut_writer = true;
+        }
         let turns = if steps[position] == [Fault::Restart] { order.len() } else { 1 };
         for _ in 0..turns {
             for _ in 0..ATTEMPTS_MAX {
