@@ -1,5 +1,6 @@
 """Runs the image and the Compose file on a real Docker daemon. The tests run in order."""
 
+import contextlib
 import json
 import math
 import re
@@ -140,6 +141,9 @@ def test_an_open_channel_leaves_a_replica_that_hangs(load):
         compose("pause replica")
         try:
             with pytest.raises(grpc.RpcError, match="UNAVAILABLE"):
+                channel.channel_check()
+            # The client may send one more call to the connection that it is closing.
+            with contextlib.suppress(grpc.RpcError):
                 channel.channel_check()
             for _ in range(30):
                 channel.channel_check()
