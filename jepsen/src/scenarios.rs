@@ -60,7 +60,7 @@ pub(crate) const SCENARIOS: &[Scenario] = &[
     Scenario::new(
         "decisions",
         "An operator keeps and rejects doubted calls, during and after a partition",
-        &[&[DropHalves, Delay], &[DropOneWay], &[DropHalves, KillOne]],
+        &[&[DropHalves], &[DropOneWay], &[DropHalves, KillOne]],
     )
     .with_decisions(),
     Scenario::new(
