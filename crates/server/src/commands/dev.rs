@@ -107,8 +107,7 @@ impl ClusterArguments {
 
     /// Returns the settings that all nodes share. No node starts with invalid ones.
     fn settings(&self) -> Config {
-        let flags = Flags { config: self.config.clone(), ..child::inherited_flags() };
-        Config::load(flags).unwrap_or_default()
+        Config::load(child::inherited_flags(self.config.clone())).unwrap_or_default()
     }
 
     /// Returns true if the settings ask a node to stop once it has lacked a change for long.
@@ -123,7 +122,7 @@ impl ClusterArguments {
         for path in &self.import {
             dumps.push(Dump::check(path).await?);
         }
-        Config::load(Flags { config: self.config.clone(), ..Flags::default() })?;
+        Config::load(Flags::for_file(self.config.clone()))?;
         Ok(dumps)
     }
 }

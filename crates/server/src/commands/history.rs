@@ -12,7 +12,7 @@ use wire::v1;
 use super::backup::{archive::timeline, error::Error, progress::say};
 use crate::{
     cluster::archive::{self, past::History},
-    config::archive::BucketFlags,
+    config::BucketFlags,
     crypto::kek::Source,
     service::history::{self, Times},
 };

@@ -63,7 +63,7 @@ pub enum RouteError {
 /// When the configuration is unusable, or the rules refuse the request.
 pub fn run(Command::Test(test): Command) -> Result<String, RouteError> {
     let Test { method, url, service, header, config, output, gateways } = test;
-    let settings = Config::load(Flags { config, gateways, ..Flags::default() })?.gateways;
+    let settings = gateways.over(Config::load(Flags::for_file(config))?.gateways);
     let router = settings.router();
     let mut services: Vec<_> = router.routes.iter().map(|it| it.rule().service.clone()).collect();
     services.extend((!router.s3_hosts.is_empty()).then(|| S3.to_owned()));

@@ -1,90 +1,39 @@
-//! Delivery of audit files: the `[audit_delivery]` table of the configuration, and its flags.
+//! Delivery of audit files: the `[audit_delivery]` table of the configuration.
 
 use std::path::PathBuf;
 
-use clap::Args;
 use reqwest::Url;
-use serde::{Deserialize, Serialize};
 
-const REGION: &str = "us-east-1";
+use super::settings;
 
-/// The S3-compatible bucket that receives this node's audit files.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default, deny_unknown_fields)]
-pub struct AuditDeliverySettings {
-    /// The bucket's URL, with an optional key prefix. `None` turns delivery off.
-    pub url: Option<String>,
-    /// The signing region.
-    pub region: String,
-    /// An AWS credentials file.
-    pub credentials_file: Option<PathBuf>,
-    /// The CA certificates to trust, PEM.
-    pub ca_file: Option<PathBuf>,
-    /// Whether the instance's metadata service may supply the credentials.
-    pub instance_metadata: bool,
-    /// The kind of encryption that each upload asks the bucket for.
-    pub server_side_encryption: Option<String>,
-    /// The KMS key for that encryption.
-    pub kms_key_id: Option<String>,
-}
+pub(super) const REGION: &str = "us-east-1";
 
-impl Default for AuditDeliverySettings {
-    fn default() -> Self {
-        Self {
-            url: None,
-            region: REGION.to_owned(),
-            credentials_file: None,
-            ca_file: None,
-            instance_metadata: false,
-            server_side_encryption: None,
-            kms_key_id: None,
-        }
+settings! {
+    /// The S3-compatible bucket that receives this node's audit files.
+    pub struct AuditDeliverySettings {
+        /// Upload audit files to this S3-compatible bucket: `https://HOST/BUCKET/PREFIX` or
+        /// `https://BUCKET.HOST/PREFIX`. The prefix is optional.
+        pub url: Option<String> = None,
+        /// The region of the audit bucket. A host of AWS that names a region replaces the default.
+        pub region: String = REGION.to_owned(),
+        /// An AWS credentials file whose profile `default` may write to the audit bucket. The node
+        /// reads its keys before each upload. Without it, the node uses the variables of AWS's
+        /// SDKs.
+        pub credentials_file: Option<PathBuf> = None,
+        /// Verify the audit bucket's server with the CA certificates in this PEM file instead of
+        /// the system's.
+        pub ca_file: Option<PathBuf> = None,
+        /// Take the audit bucket's credentials from the instance's metadata service, if neither the
+        /// credentials file nor the environment has any.
+        pub instance_metadata: bool as Switch = false,
+        /// Ask the audit bucket to encrypt each upload: `AES256`, `aws:kms` or `aws:kms:dsse`.
+        pub server_side_encryption: Option<String> = None,
+        /// The KMS key with which the audit bucket encrypts each upload, as an id or ARN.
+        pub kms_key_id: Option<String> = None,
     }
-}
-
-/// The same as flags and environment variables.
-#[derive(Clone, Debug, Default, Args)]
-pub struct AuditDeliveryFlags {
-    /// Upload audit files to this S3-compatible bucket: `https://HOST/BUCKET/PREFIX` or
-    /// `https://BUCKET.HOST/PREFIX`. The prefix is optional.
-    #[arg(long, env = "WRIT_AUDIT_DELIVERY_URL")]
-    pub audit_delivery_url: Option<String>,
-    /// The region of the audit bucket. A host of AWS that names a region replaces the default.
-    #[arg(long, env = "WRIT_AUDIT_DELIVERY_REGION")]
-    pub audit_delivery_region: Option<String>,
-    /// An AWS credentials file whose profile `default` may write to the audit bucket. The node
-    /// reads its keys before each upload. Without it, the node uses the variables of AWS's SDKs.
-    #[arg(long, env = "WRIT_AUDIT_DELIVERY_CREDENTIALS_FILE")]
-    pub audit_delivery_credentials_file: Option<PathBuf>,
-    /// Verify the audit bucket's server with the CA certificates in this PEM file instead of the
-    /// system's.
-    #[arg(long, env = "WRIT_AUDIT_DELIVERY_CA_FILE")]
-    pub audit_delivery_ca_file: Option<PathBuf>,
-    /// Take the audit bucket's credentials from the instance's metadata service, if neither the
-    /// credentials file nor the environment has any.
-    #[arg(long, env = "WRIT_AUDIT_DELIVERY_INSTANCE_METADATA")]
-    pub audit_delivery_instance_metadata: bool,
-    /// Ask the audit bucket to encrypt each upload: `AES256`, `aws:kms` or `aws:kms:dsse`.
-    #[arg(long, env = "WRIT_AUDIT_DELIVERY_SERVER_SIDE_ENCRYPTION")]
-    pub audit_delivery_server_side_encryption: Option<String>,
-    /// The KMS key with which the audit bucket encrypts each upload, as an id or ARN.
-    #[arg(long, env = "WRIT_AUDIT_DELIVERY_KMS_KEY_ID")]
-    pub audit_delivery_kms_key_id: Option<String>,
 }
 
 impl AuditDeliverySettings {
-    pub(super) fn overlay(&mut self, flags: AuditDeliveryFlags) {
-        self.url = flags.audit_delivery_url.or(self.url.take());
-        self.region = flags.audit_delivery_region.unwrap_or_else(|| self.region.clone());
-        self.credentials_file =
-            flags.audit_delivery_credentials_file.or(self.credentials_file.take());
-        self.ca_file = flags.audit_delivery_ca_file.or(self.ca_file.take());
-        self.instance_metadata |= flags.audit_delivery_instance_metadata;
-        self.server_side_encryption =
-            flags.audit_delivery_server_side_encryption.or(self.server_side_encryption.take());
-        self.kms_key_id = flags.audit_delivery_kms_key_id.or(self.kms_key_id.take());
-    }
-
     /// Returns the region of the settings, or in place of the default that of AWS's host.
     pub(crate) fn signing_region(&self) -> String {
         let url = self.bucket_url().filter(|_| self.region == REGION);

@@ -1,53 +1,25 @@
-//! The schedule of the compliance preset: the `[compliance]` table, and its flags.
+//! The schedule of the compliance preset: the `[compliance]` table.
 
-use clap::Args;
 use model::AccountId;
-use serde::{Deserialize, Serialize};
 
-/// The accounts to which the Raft leader applies the preset, and the interval.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default, deny_unknown_fields)]
-pub struct ComplianceSettings {
-    /// Account ids. An empty list turns the schedule off.
-    pub accounts: Vec<String>,
-    /// The interval, in seconds.
-    pub every_s: u64,
-    /// The ARNs of users whose credentials the schedule leaves alone.
-    pub exempt_users: Vec<String>,
-}
+use super::settings;
 
-impl Default for ComplianceSettings {
-    fn default() -> Self {
-        Self { accounts: Vec::new(), every_s: 3_600, exempt_users: Vec::new() }
+settings! {
+    /// The accounts to which the Raft leader applies the preset, and the interval.
+    pub struct ComplianceSettings {
+        /// Apply the compliance preset to these accounts on a schedule. The Raft leader does it, so
+        /// give every writer the same settings.
+        pub accounts: Vec<String> = Vec::new(),
+        /// The interval between scheduled runs of the preset, in seconds. Give every writer the
+        /// same value.
+        pub every_s: u64 = 3_600,
+        /// The ARNs of users whose credentials the scheduled preset leaves alone. Give every writer
+        /// the same list.
+        pub exempt_users: Vec<String> = Vec::new(),
     }
-}
-
-/// The same as flags and environment variables.
-#[derive(Clone, Debug, Default, Args)]
-pub struct ComplianceFlags {
-    /// Apply the compliance preset to these accounts on a schedule. The Raft leader does it, so
-    /// give every writer the same settings.
-    #[arg(long, env = "WRIT_COMPLIANCE_ACCOUNTS", value_delimiter = ',')]
-    pub compliance_accounts: Option<Vec<String>>,
-    /// The interval between scheduled runs of the preset, in seconds. Give every writer the same
-    /// value.
-    #[arg(long, env = "WRIT_COMPLIANCE_EVERY_S")]
-    pub compliance_every_s: Option<u64>,
-    /// The ARNs of users whose credentials the scheduled preset leaves alone. Give every writer the
-    /// same list.
-    #[arg(long, env = "WRIT_COMPLIANCE_EXEMPT_USERS", value_delimiter = ',')]
-    pub compliance_exempt_users: Option<Vec<String>>,
 }
 
 impl ComplianceSettings {
-    pub(super) fn overlay(&mut self, flags: ComplianceFlags) {
-        let ComplianceFlags { compliance_accounts, compliance_every_s, compliance_exempt_users } =
-            flags;
-        self.accounts = compliance_accounts.unwrap_or_else(|| self.accounts.clone());
-        self.every_s = compliance_every_s.unwrap_or(self.every_s);
-        self.exempt_users = compliance_exempt_users.unwrap_or_else(|| self.exempt_users.clone());
-    }
-
     /// Returns the reason why a node cannot run with these settings, if there is one.
     pub(super) fn fault(&self) -> Option<&'static str> {
         if self.every_s == 0 {

@@ -1,4 +1,4 @@
-//! The server's configuration: one struct, read once.
+//! The server's configuration: one struct, read once. `declare.rs` shows how to add a setting.
 //!
 //! **Invariants.** A flag wins over its `WRIT_*` variable, that over the file, that over the
 //! default. A word in the file that is not known here is an error. What [`Config::documented`]
@@ -6,15 +6,17 @@
 //!
 //! **Must not know:** what the parts of the server do with it.
 
-pub(crate) mod archive;
+mod archive;
 mod audit;
 mod audit_delivery;
 mod backup;
 mod changes;
+mod checks;
 mod cluster;
 mod compliance;
 mod console;
 mod decision_log;
+mod declare;
 mod flags;
 mod gateways;
 mod health;
@@ -26,43 +28,53 @@ mod removed;
 mod s3_store;
 mod signing_keys;
 mod single_sign_on;
+mod snapshots;
+mod syntax;
 mod telemetry;
 mod tls;
 mod token_rules;
+mod web_identity;
 
 use std::{net::SocketAddr, path::PathBuf};
 
 use identity::quotas::Quotas;
-use model::Secret;
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
-pub use self::archive::{ArchiveFlags, ArchiveSettings};
-pub use self::audit::{AuditFlags, AuditSettings};
-pub use self::audit_delivery::{AuditDeliveryFlags, AuditDeliverySettings};
-pub use self::backup::{BackupFlags, BackupSettings};
-pub use self::changes::{ChangeFlags, ChangeSettings};
-pub(crate) use self::cluster::CERTIFICATE_LIFETIME_S_MAX;
-pub use self::compliance::{ComplianceFlags, ComplianceSettings};
-pub use self::console::{ConsoleFlags, ConsoleSettings};
-pub use self::decision_log::{DecisionLogFlags, DecisionLogSettings};
-pub use self::gateways::{GatewayFlags, GatewaySettings};
-pub use self::health::{HealthFlags, HealthSettings};
-pub(crate) use self::profile::profile_fault;
-pub use self::profile::{ProfileFlags, ProfileSettings};
-pub use self::rate_limits::{RateLimitFlags, RateLimitSettings};
-pub use self::s3_store::S3StoreSettings;
-pub(crate) use self::s3_store::StoreFiles;
-pub use self::signing_keys::{SigningKeyFlags, SigningKeySettings};
-pub use self::single_sign_on::SingleSignOn;
-pub use self::telemetry::{Log, LogFormat, Otlp};
-pub use self::tls::{HostName, Tls, TlsFlags};
-pub use self::token_rules::{TokenRule, VisitorRule};
 pub use self::{
-    cluster::{Bootstrap, Cluster, EVICT_AFTER_S_MIN},
+    archive::ArchiveSettings,
+    audit::AuditSettings,
+    audit_delivery::AuditDeliverySettings,
+    backup::BackupSettings,
+    changes::ChangeSettings,
+    checks::Checks,
+    cluster::{Bootstrap, Cluster, EVICT_AFTER_S_MIN, Join},
+    compliance::ComplianceSettings,
+    console::ConsoleSettings,
+    decision_log::DecisionLogSettings,
     flags::Flags,
-    network::{Cidr, Http},
+    gateways::GatewaySettings,
+    health::HealthSettings,
+    network::{Advertise, Cidr, Http, Listen},
+    profile::ProfileSettings,
+    rate_limits::RateLimitSettings,
     reference::Setting,
+    s3_store::S3StoreSettings,
+    signing_keys::SigningKeySettings,
+    single_sign_on::SingleSignOn,
+    snapshots::Snapshots,
+    telemetry::{Log, LogFormat, Otlp},
+    tls::{HostName, Tls},
+    token_rules::{TokenRule, VisitorRule},
+    web_identity::WebIdentity,
+};
+pub(crate) use self::{
+    archive::BucketFlags, cluster::CERTIFICATE_LIFETIME_S_MAX, flags::Overrides,
+    gateways::GatewayFlags, profile::profile_fault, s3_store::StoreFiles,
+};
+use self::{
+    declare::settings,
+    web_identity::{is_issuer_url, key_file},
 };
 
 /// The most addresses a joining node tries.
@@ -97,179 +109,16 @@ impl Role {
     }
 }
 
-/// What this node is. Fixed at its first start.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default, deny_unknown_fields)]
-pub struct NodeConfig {
-    /// Writer or replica.
-    pub role: Role,
-    /// A name for where it stands; waits can ask for a region.
-    pub region: String,
-}
-
-impl Default for NodeConfig {
-    fn default() -> Self {
-        Self { role: Role::Writer, region: "local".to_owned() }
+settings! {
+    /// The node's role and region, which are fixed at its first start.
+    pub struct NodeConfig {
+        /// The node's role, `writer` or `replica`. It is fixed at the first start.
+        #[arg(long = "role")]
+        pub role: Role = Role::Writer,
+        /// The node's region, for `writ wait --scope region:NAME`. It is fixed at the first start.
+        #[arg(long = "region")]
+        pub region: String = "local".to_owned(),
     }
-}
-
-/// Listen addresses.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default, deny_unknown_fields)]
-pub struct Listen {
-    /// The AWS Query API, HTTP.
-    pub aws: SocketAddr,
-    /// gRPC with TLS: clients, nodes, the control plane.
-    pub grpc: SocketAddr,
-    /// `/livez`, `/readyz`, `/metrics`, HTTP; not for the public.
-    pub ops: SocketAddr,
-    /// A Unix socket for checks.
-    pub unix: Option<PathBuf>,
-}
-
-impl Default for Listen {
-    fn default() -> Self {
-        let local = |port| SocketAddr::from(([127, 0, 0, 1], port));
-        Self { aws: local(7400), grpc: local(7401), ops: local(7402), unix: None }
-    }
-}
-
-/// Where others reach it; what it listens on, unless given. Who listens on all of its addresses
-/// (`0.0.0.0`, `[::]`) gives both.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default, deny_unknown_fields)]
-pub struct Advertise {
-    /// `host:port` of the AWS Query API.
-    pub aws: Option<String>,
-    /// `host:port` of gRPC.
-    pub grpc: Option<String>,
-}
-
-/// How to join a cluster at the first start.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default, deny_unknown_fields)]
-pub struct Join {
-    /// `host:port` of gRPC of members; the first that answers is asked.
-    pub addresses: Vec<String>,
-    /// The one-time token. Better given as `WRIT_JOIN_TOKEN` than in a file.
-    #[serde(skip_serializing, deserialize_with = "secret")]
-    pub token: Option<Secret<String>>,
-    /// Hex SHA-256 of the cluster's CA certificate, where the token does not carry it.
-    pub ca_fingerprint: Option<String>,
-}
-
-fn secret<'de, D: serde::Deserializer<'de>>(from: D) -> Result<Option<Secret<String>>, D::Error> {
-    Ok(Option::<String>::deserialize(from)?.map(Secret::new))
-}
-
-/// When snapshots are taken, and how much of the log is kept.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default, deny_unknown_fields)]
-pub struct Snapshots {
-    /// A snapshot is taken once the log has grown by so many records since the last,
-    pub every_records: u64,
-    /// or by so many bytes; by sixteen times as much while the node is far behind another.
-    pub every_bytes: u64,
-    /// What members lack is kept in the log, up to so many bytes; who is further behind gets a
-    /// snapshot.
-    pub log_bytes_max: u64,
-    /// All that are kept are read and checked again every so many seconds, at least 1.
-    pub check_every_s: u64,
-}
-
-impl Default for Snapshots {
-    fn default() -> Self {
-        Self {
-            every_records: 100_000,
-            every_bytes: 64 << 20,
-            log_bytes_max: 512 << 20,
-            check_every_s: 3_600,
-        }
-    }
-}
-
-/// How checks are answered.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default, deny_unknown_fields)]
-pub struct Checks {
-    /// The size of the policy cache. The default rises with the number of principals.
-    pub prepared_bytes_max: u64,
-    /// The staleness beyond which the node refuses checks; 0 means no bound.
-    pub max_staleness_ms: u64,
-    /// A read replica's serving lease, if it is shorter than the profile's; 0 means the profile's.
-    pub lease_ms: u64,
-    /// Whether this read replica serves its last state for as long as the profile permits.
-    #[serde(rename = "static")]
-    pub is_static: bool,
-}
-
-impl Default for Checks {
-    fn default() -> Self {
-        Self { prepared_bytes_max: 256 << 20, max_staleness_ms: 0, lease_ms: 0, is_static: false }
-    }
-}
-
-impl Checks {
-    pub(crate) fn freshness_limits(&self) -> node::FreshnessLimits {
-        node::FreshnessLimits { max_staleness_ms: self.max_staleness_ms, lease_ms: self.lease_ms }
-    }
-}
-
-/// How tokens of identity providers are verified, and what this cluster's own say.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default, deny_unknown_fields)]
-pub struct WebIdentity {
-    /// `https://ISSUER=FILE`: the keys of this issuer are in this file, as a JSON web key set, and
-    /// it is not asked. The file is read again as an issuer would be asked again.
-    pub key_files: Vec<String>,
-    /// The URLs of issuers on this machine that serve plain HTTP, for development.
-    pub http_issuers: Vec<String>,
-    /// `https://ISSUER=CLAIM[=PREFIX]`: many tenants share this issuer, and the claim names one.
-    pub shared_issuers: Vec<String>,
-    /// The authorities' certificates (PEM) that vouch for issuers' hosts; the system's, if `None`.
-    pub ca_file: Option<PathBuf>,
-    /// Issuers' hosts may have addresses of private networks and of this machine. Whoever may
-    /// create an OpenID Connect provider, and whoever answers as its host, then has nodes send
-    /// requests there.
-    pub private_addresses: bool,
-    /// How long the node keeps using the keys of an unreachable issuer; seven days if `None`.
-    pub keep_keys_s: Option<u64>,
-    /// Where SAML providers may send assertions, and whom these may be for, besides AWS's sign-in.
-    pub saml_endpoint: Option<String>,
-    /// The URL below which this cluster's accounts are issuers of tokens themselves: services
-    /// outside look their keys up there, at any node.
-    pub issuer_url: Option<String>,
-}
-
-impl WebIdentity {
-    pub(crate) fn shared(&self) -> Result<policy::issuers::SharedIssuers, &'static str> {
-        self.shared_issuers.iter().map(|text| text.parse()).collect()
-    }
-
-    pub(crate) fn http_names(&self) -> impl Iterator<Item = &str> {
-        self.http_issuers.iter().filter_map(|url| identity::sts::web_identity::loopback_issuer(url))
-    }
-
-    /// What each issuer is called, its URL without `https://`, and its file.
-    pub fn files(&self) -> impl Iterator<Item = (String, PathBuf)> {
-        self.key_files.iter().filter_map(|text| key_file(text))
-    }
-}
-
-/// An issuer and its file.
-fn key_file(text: &str) -> Option<(String, PathBuf)> {
-    let (issuer, file) = text.strip_prefix("https://")?.split_once('=')?;
-    let named = issuer.parse::<model::OidcProviderName>().is_ok() && !file.is_empty();
-    named.then(|| (issuer.to_owned(), PathBuf::from(file)))
-}
-
-/// Whether accounts' issuers can be below a URL.
-fn is_issuer_url(url: &str) -> bool {
-    let rest = url.strip_prefix("https://").or_else(|| url.strip_prefix("http://"));
-    let is_plain = |c: char| c.is_ascii_alphanumeric() || "-._~:/[]".contains(c);
-    rest.is_some_and(|rest| {
-        !rest.is_empty() && !rest.ends_with('/') && rest.len() <= 200 && rest.chars().all(is_plain)
-    })
 }
 
 /// Whether an address stands for all that a machine has: it can be listened on, not reached.
@@ -278,113 +127,79 @@ fn is_everywhere(address: &str) -> bool {
     address.is_ok_and(|address| address.ip().to_canonical().is_unspecified())
 }
 
-/// Everything that can be set.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default, deny_unknown_fields)]
-pub struct Config {
-    /// The node's own directory; one node, one directory.
-    pub data_dir: PathBuf,
-    /// A file with the key-encryption key, 64 hex digits. Writers need it, replicas must not have
-    /// it.
-    pub kek_file: Option<PathBuf>,
-    /// A command that prints the key-encryption key, in place of `kek_file`.
-    pub kek_command: Option<String>,
-    /// Start a new cluster if the data directory is empty.
-    pub init: bool,
-    /// `NAME=NUMBER`: quotas of accounts that are not AWS's. The same at every node.
-    pub quotas: Vec<String>,
-    /// The proxies whose forwarding headers count.
-    pub trusted_proxies: Vec<Cidr>,
-    /// What this node is.
-    pub node: NodeConfig,
-    /// Listen addresses.
-    pub listen: Listen,
-    /// TLS for the AWS listener.
-    pub tls: Tls,
-    /// HTTP connections.
-    pub http: Http,
-    /// Where others reach it.
-    pub advertise: Advertise,
-    /// How it joins.
-    pub join: Join,
-    /// Forming a cluster without `init` and `join`.
-    pub bootstrap: Bootstrap,
-    /// What it does about the others.
-    pub cluster: Cluster,
-    /// When the log is cut short.
-    pub snapshots: Snapshots,
-    /// How checks are answered.
-    pub checks: Checks,
-    /// How tokens of identity providers are verified.
-    pub web_identity: WebIdentity,
-    /// How calls are recorded.
-    pub audit: AuditSettings,
-    /// Delivery of audit files to a bucket.
-    pub audit_delivery: AuditDeliverySettings,
-    /// The continuous archive.
-    pub archive: ArchiveSettings,
-    /// Signature verification at cut-off replicas.
-    pub signing_keys: SigningKeySettings,
-    /// The profile of a new cluster.
-    pub profile: ProfileSettings,
-    /// Route rules for reverse proxies.
-    pub gateways: GatewaySettings,
-    /// Rate limits per caller and per address.
-    pub rate_limits: RateLimitSettings,
-    /// The decision log.
-    pub decision_log: DecisionLogSettings,
-    /// The change feed.
-    pub changes: ChangeSettings,
-    /// Scheduled backups.
-    pub backup: BackupSettings,
-    /// The schedule of the compliance preset.
-    pub compliance: ComplianceSettings,
-    /// Sign-in to the web console.
-    pub console: ConsoleSettings,
-    /// Stalls and the drain before a stop.
-    pub health: HealthSettings,
-    /// Logging.
-    pub log: Log,
-    /// Tracing.
-    pub otlp: Otlp,
-}
-
-impl Default for Config {
-    fn default() -> Self {
-        Self {
-            data_dir: PathBuf::from("writ-data"),
-            kek_file: None,
-            kek_command: None,
-            init: false,
-            quotas: Vec::new(),
-            trusted_proxies: Vec::new(),
-            node: NodeConfig::default(),
-            listen: Listen::default(),
-            tls: Tls::default(),
-            http: Http::default(),
-            advertise: Advertise::default(),
-            join: Join::default(),
-            bootstrap: Bootstrap::default(),
-            cluster: Cluster::default(),
-            snapshots: Snapshots::default(),
-            checks: Checks::default(),
-            web_identity: WebIdentity::default(),
-            audit: AuditSettings::default(),
-            archive: ArchiveSettings::default(),
-            audit_delivery: AuditDeliverySettings::default(),
-            signing_keys: SigningKeySettings::default(),
-            profile: ProfileSettings::default(),
-            gateways: GatewaySettings::default(),
-            rate_limits: RateLimitSettings::default(),
-            decision_log: DecisionLogSettings::default(),
-            changes: ChangeSettings::default(),
-            backup: BackupSettings::default(),
-            compliance: ComplianceSettings::default(),
-            console: ConsoleSettings::default(),
-            health: HealthSettings::default(),
-            log: Log::default(),
-            otlp: Otlp::default(),
-        }
+settings! {
+    /// All settings of a node.
+    pub struct Config {
+        /// The data directory. Each node needs its own.
+        pub data_dir: PathBuf = PathBuf::from("writ-data"),
+        /// A file with the key-encryption key (KEK): 32 bytes as hex or base64. Every writer needs
+        /// the same key. A read replica must not have it.
+        pub kek_file: Option<PathBuf> = None,
+        /// A command that prints the KEK, in place of a file. It is split at spaces and runs
+        /// without a shell.
+        pub kek_command: Option<String> = None,
+        /// Start a new cluster if the data directory is empty.
+        pub init: bool as Switch = false,
+        /// Account quotas that differ from AWS's, each as `NAME=NUMBER`, such as
+        /// `UsersPerAccount=100000`. Give every node the same list.
+        pub quotas: Vec<String> = Vec::new(),
+        /// The addresses or CIDR networks of the proxies whose `X-Forwarded-For` and
+        /// `X-Forwarded-Proto` headers count for policies and the audit trail.
+        pub trusted_proxies: Vec<Cidr> = Vec::new(),
+    }
+    tables {
+        /// The node's role and region.
+        node: NodeConfig,
+        /// Listen addresses.
+        listen: Listen,
+        /// TLS for the AWS listener.
+        tls: Tls,
+        /// HTTP connections.
+        http: Http,
+        /// Advertised addresses.
+        advertise: Advertise,
+        /// Joining a cluster.
+        join: Join,
+        /// Forming a cluster without `init` and `join`.
+        bootstrap: Bootstrap,
+        /// Eviction and timing.
+        cluster: Cluster,
+        /// Snapshots and the size of the log.
+        snapshots: Snapshots,
+        /// The policy cache and staleness.
+        checks: Checks,
+        /// Identity providers' tokens.
+        web_identity: WebIdentity,
+        /// The audit trail.
+        audit: AuditSettings,
+        /// Delivery of audit files to a bucket.
+        audit_delivery: AuditDeliverySettings,
+        /// The continuous archive.
+        archive: ArchiveSettings,
+        /// Signature verification at cut-off replicas.
+        signing_keys: SigningKeySettings,
+        /// The profile of a new cluster.
+        profile: ProfileSettings,
+        /// Route rules for reverse proxies.
+        gateways: GatewaySettings,
+        /// Rate limits per caller and per address.
+        rate_limits: RateLimitSettings,
+        /// The decision log.
+        decision_log: DecisionLogSettings,
+        /// The change feed.
+        changes: ChangeSettings,
+        /// Scheduled backups.
+        backup: BackupSettings,
+        /// The schedule of the compliance preset.
+        compliance: ComplianceSettings,
+        /// Sign-in to the web console.
+        console: ConsoleSettings,
+        /// Stalls and the drain before a stop.
+        health: HealthSettings,
+        /// Logging.
+        log: Log,
+        /// Tracing.
+        otlp: Otlp,
     }
 }
 
@@ -416,7 +231,7 @@ impl Config {
                 .map_err(|error| ConfigError::Read(path.clone(), error))?,
             None => String::new(),
         };
-        let source = flags.config.clone().map(|path| (path, flags.gateways.clone()));
+        let source = flags.config.clone().map(|path| (path, flags.overrides.clone()));
         let mut config = Self::effective(flags, &text)?;
         Quotas::try_parse(config.quotas.iter().map(String::as_str)).map_err(ConfigError::Quota)?;
         config.gateways.source = source;
@@ -432,7 +247,9 @@ impl Config {
         }
         let mut config: Self = cli_common::toml_file::parse(file)
             .map_err(|cause| ConfigError::Parse(serde::de::Error::custom(cause)))?;
-        config.overlay(flags);
+        config.overlay("", &flags.overrides);
+        // An empty URL turns the archive off.
+        config.archive.url.take_if(|url| url.is_empty());
         Ok(config)
     }
 
@@ -530,14 +347,13 @@ impl Config {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
+    use super::{flags::tests::parse, *};
 
     const FILE: &str = "kek_file = \"k\"\n[node]\nregion = \"eu\"\n[join]\ntoken = \"hush-hush\"\n";
 
     #[test]
     fn flags_win_over_the_file_and_the_file_over_defaults() {
-        let flags = Flags { region: Some("us".to_owned()), ..Flags::default() };
-        let config = Config::effective(flags, FILE).unwrap();
+        let config = Config::effective(parse("--region us"), FILE).unwrap();
         assert_eq!(config.node.region, "us");
         assert_eq!(config.kek_file, Some(PathBuf::from("k")));
         assert_eq!(config.listen, Listen::default());
@@ -592,8 +408,7 @@ mod tests {
     #[test]
     fn join_addresses_are_limited() {
         let with = |n| {
-            let join = vec!["a:1".to_owned(); n];
-            let flags = Flags { join, ..Flags::default() };
+            let flags = parse(&"--join a:1 ".repeat(n));
             Config::effective(flags, "kek_file = \"k\"").and_then(Config::checked)
         };
         assert!(with(JOIN_ADDRESSES_MAX).is_ok());

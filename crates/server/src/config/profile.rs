@@ -1,4 +1,4 @@
-//! The profile of a new cluster: the `[profile]` table, and its flags.
+//! The profile of a new cluster: the `[profile]` table.
 
 use std::collections::BTreeSet;
 
@@ -6,71 +6,39 @@ use aws_api::{
     audit::trail::RESERVED_REGION,
     sigv4::{API_SERVICES, RPC_SERVICES, is_service},
 };
-use clap::Args;
 use cli_common::{Deadline, StaticFor};
 use model::AccountId;
-use serde::{Deserialize, Serialize};
 use wire::v1;
+
+use super::settings;
 
 /// The most accounts that a profile lists.
 const ACCOUNTS_MAX: usize = 1000;
 /// The most pairs of region and service. A batch of their keys must fit in one message.
 const SCOPES_MAX: usize = 16;
 
-/// The profile with which this writer would found a cluster.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default, deny_unknown_fields)]
-pub struct ProfileSettings {
-    /// `removed.rs` refuses every name but `production`.
-    #[serde(skip_serializing)]
-    name: Option<String>,
-    lease_ms: u64,
-    deadline: Deadline,
-    static_for: StaticFor,
-    services: Vec<String>,
-    regions: Vec<String>,
-    accounts: Vec<String>,
-}
-
-impl Default for ProfileSettings {
-    fn default() -> Self {
-        let v1::Profile { lease_ms, services, regions, .. } = wire::default_profile();
-        Self {
-            name: None,
-            lease_ms,
-            deadline: Deadline::Replicas,
-            static_for: StaticFor::from_ms(0),
-            services,
-            regions,
-            accounts: Vec::new(),
-        }
+settings! {
+    /// The profile with which this writer would found a cluster.
+    pub struct ProfileSettings {
+        /// `removed.rs` refuses every name but `production`.
+        #[serde(skip_serializing)]
+        name: Option<String> as NoFlag = None,
+        /// The serving lease, from 500 to 60000 milliseconds. The `[profile]` settings apply to a
+        /// new cluster: change an existing one with `writ profile set`.
+        lease_ms: u64 = wire::default_profile().lease_ms,
+        /// The nodes that the lease stops when they are cut off, `replicas` or `all`.
+        deadline: Deadline = Deadline::Replicas,
+        /// How long replicas with `checks.static` serve their last state: a duration such as `12h`,
+        /// `unlimited` or `off`.
+        static_for: StaticFor = StaticFor::from_ms(0),
+        /// The services, such as `s3`, for which replicas get signing keys. A writer verifies all
+        /// other signatures for them.
+        services: Vec<String> = wire::default_profile().services,
+        /// The SigV4 regions for which replicas get those keys in advance.
+        regions: Vec<String> = wire::default_profile().regions,
+        /// The ids of the accounts for which replicas get those keys. Empty means all.
+        accounts: Vec<String> = Vec::new(),
     }
-}
-
-/// The same as flags and environment variables.
-#[derive(Clone, Debug, Default, Args)]
-pub struct ProfileFlags {
-    /// The serving lease, from 500 to 60000 milliseconds. The `[profile]` settings apply to a new
-    /// cluster: change an existing one with `writ profile set`.
-    #[arg(long, env = "WRIT_PROFILE_LEASE_MS")]
-    pub profile_lease_ms: Option<u64>,
-    /// The nodes that the lease stops when they are cut off, `replicas` or `all`.
-    #[arg(long, env = "WRIT_PROFILE_DEADLINE")]
-    pub profile_deadline: Option<Deadline>,
-    /// How long replicas with `checks.static` serve their last state: a duration such as `12h`,
-    /// `unlimited` or `off`.
-    #[arg(long, env = "WRIT_PROFILE_STATIC_FOR")]
-    pub profile_static_for: Option<StaticFor>,
-    /// The services, such as `s3`, for which replicas get signing keys. A writer verifies all
-    /// other signatures for them.
-    #[arg(long, env = "WRIT_PROFILE_SERVICES", value_delimiter = ',')]
-    pub profile_services: Option<Vec<String>>,
-    /// The SigV4 regions for which replicas get those keys in advance.
-    #[arg(long, env = "WRIT_PROFILE_REGIONS", value_delimiter = ',')]
-    pub profile_regions: Option<Vec<String>>,
-    /// The ids of the accounts for which replicas get those keys. Empty means all.
-    #[arg(long, env = "WRIT_PROFILE_ACCOUNTS", value_delimiter = ',')]
-    pub profile_accounts: Option<Vec<String>>,
 }
 
 impl ProfileSettings {
@@ -96,20 +64,6 @@ impl ProfileSettings {
     pub(crate) fn chooses_for_outages(&self) -> bool {
         let terms = |it: &Self| (it.lease_ms, it.deadline, it.static_for);
         terms(self) != terms(&Self::default())
-    }
-
-    pub(super) fn overlay(&mut self, flags: &ProfileFlags) {
-        let Self { name: _, lease_ms, deadline, static_for, services, regions, accounts } =
-            self.clone();
-        *self = Self {
-            name: None,
-            lease_ms: flags.profile_lease_ms.unwrap_or(lease_ms),
-            deadline: flags.profile_deadline.unwrap_or(deadline),
-            static_for: flags.profile_static_for.unwrap_or(static_for),
-            services: flags.profile_services.clone().unwrap_or(services),
-            regions: flags.profile_regions.clone().unwrap_or(regions),
-            accounts: flags.profile_accounts.clone().unwrap_or(accounts),
-        };
     }
 
     pub(super) fn fault(&self) -> Option<&'static str> {

@@ -1,24 +1,11 @@
 //! Describes the settings, as a commented TOML file and for `docs/reference/configuration.md`.
 //!
-//! **Invariants.** Every flag but `--config` has one setting. The join token is never shown.
+//! **Invariants.** The join token is never shown.
 
-use clap::{Arg, Args as _, Command};
+use clap::Arg;
 use toml::Value;
 
-use super::{Config, Flags};
-
-/// The flags whose name is not the setting's own, with `_` for the dot.
-const RENAMED: &[(&str, &str)] = &[
-    ("role", "node.role"),
-    ("region", "node.region"),
-    ("join", "join.addresses"),
-    ("evict_after_s", "cluster.evict_after_s"),
-    ("snapshot_every_records", "snapshots.every_records"),
-    ("snapshot_every_bytes", "snapshots.every_bytes"),
-    ("snapshot_log_bytes_max", "snapshots.log_bytes_max"),
-    ("snapshot_check_every_s", "snapshots.check_every_s"),
-    ("log", "log.filter"),
-];
+use super::Config;
 
 /// One setting, in all its spellings.
 #[derive(Clone, Debug)]
@@ -40,10 +27,7 @@ impl Config {
     pub fn settings(&self) -> Vec<Setting> {
         // JSON, unlike TOML, keeps the keys of unset values.
         let values = serde_json::to_value(self).unwrap_or_default();
-        let command = Flags::augment_args(Command::new("server"));
-        let flags =
-            command.get_arguments().filter(|flag| flag.get_id() != "config" && !flag.is_hide_set());
-        flags.map(|flag| setting(flag, &values)).collect()
+        Self::flags("").iter().map(|flag| setting(flag, &values)).collect()
     }
 
     /// Returns the configuration as a TOML file, with a comment on every setting.
@@ -65,16 +49,7 @@ impl Config {
 }
 
 fn setting(flag: &Arg, values: &serde_json::Value) -> Setting {
-    let id = flag.get_id().as_str();
-    let in_table = |table: &String| {
-        let key = id.strip_prefix(table.as_str())?.strip_prefix('_')?;
-        Some(format!("{table}.{key}"))
-    };
-    let renamed = RENAMED.iter().find(|(flag, _)| *flag == id).map(|(_, key)| (*key).to_owned());
-    // The longest table name wins: `audit_delivery_url` is not in `audit`.
-    let longest = || values.as_object()?.keys().filter_map(in_table).max_by_key(|it| it.find('.'));
-    let key = renamed.or_else(longest);
-    let key = key.unwrap_or_else(|| id.to_owned());
+    let key = flag.get_id().to_string();
     let value = key.split('.').fold(values, |value, name| &value[name]);
     let value = match value.as_u64() {
         Some(number) => Some(i64::try_from(number).unwrap_or(i64::MAX).into()),

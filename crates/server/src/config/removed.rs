@@ -53,7 +53,7 @@ const REMOVED: [Removed; 5] = [
 
 /// The value that a flag or a variable gives each removed setting.
 #[derive(Clone, Debug, Default)]
-pub struct RemovedFlags([Option<String>; REMOVED.len()]);
+pub(crate) struct RemovedFlags([Option<String>; REMOVED.len()]);
 
 impl RemovedFlags {
     /// Returns the upgrade step of every removed setting in these flags or in the settings file.

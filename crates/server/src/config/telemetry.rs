@@ -1,8 +1,8 @@
-//! Settings of what a node tells of itself.
-//!
-//! **Must not know:** who reads it.
+//! Logs and traces: the `[log]` and `[otlp]` tables of the configuration.
 
 use serde::{Deserialize, Serialize};
+
+use super::settings;
 
 /// How log lines look.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, clap::ValueEnum)]
@@ -15,30 +15,22 @@ pub enum LogFormat {
     Json,
 }
 
-/// What is logged, and how.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default, deny_unknown_fields)]
-pub struct Log {
-    /// `human` or `json`.
-    pub format: LogFormat,
-    /// Directives of tracing-subscriber's `EnvFilter`.
-    pub filter: String,
-}
-
-impl Default for Log {
-    fn default() -> Self {
-        Self {
-            format: LogFormat::Human,
-            filter: "info,openraft=error,openraft::replication=off,openraft::raft::api=off"
-                .to_owned(),
-        }
+settings! {
+    /// The format and the filter of the log.
+    pub struct Log {
+        /// The format of log lines, `human` or `json`.
+        pub format: LogFormat = LogFormat::Human,
+        /// The log filter: a level such as `warn`, or directives such as `info,server=debug`.
+        #[arg(long = "log", env = "WRIT_LOG")]
+        pub filter: String =
+            "info,openraft=error,openraft::replication=off,openraft::raft::api=off".to_owned(),
     }
 }
 
-/// Where traces go.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default, deny_unknown_fields)]
-pub struct Otlp {
-    /// The URL of an OTLP/gRPC collector. It overrides `OTEL_EXPORTER_OTLP_ENDPOINT`.
-    pub endpoint: Option<String>,
+settings! {
+    /// The collector of traces. This setting overrides `OTEL_EXPORTER_OTLP_ENDPOINT`.
+    pub struct Otlp {
+        /// The URL of an OTLP/gRPC collector for traces.
+        pub endpoint: Option<String> = None,
+    }
 }

@@ -5,73 +5,38 @@
 
 use std::{collections::BTreeSet, net::IpAddr, path::PathBuf, str::FromStr};
 
-use clap::Args;
 use rustls::pki_types::DnsName;
 use serde::{Deserialize, Serialize};
 
-use super::{Config, Role};
+use super::{Config, Role, settings};
 
 /// With these two limits on a list of names, a signing request stays within its own limit.
 const NAMES_MAX: usize = 64;
 const NAMES_BYTES_MAX: usize = 2048;
 
-/// TLS for the AWS listener.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default, deny_unknown_fields)]
-pub struct Tls {
-    /// The certificate chain, PEM.
-    pub cert: Option<PathBuf>,
-    /// The private key, PEM.
-    pub key: Option<PathBuf>,
-    /// More names for this writer's node certificate.
-    pub names: Vec<HostName>,
-    /// The names that this writer puts into the certificates of read replicas.
-    pub replica_names: Vec<HostName>,
-    /// If true, a node without `cert` serves plain HTTP on any address.
-    pub allow_plaintext: bool,
-}
-
-/// The same as flags and environment variables.
-#[derive(Clone, Debug, Default, Args)]
-pub struct TlsFlags {
-    /// A PEM file with a certificate chain for the AWS listener, in place of the certificate from
-    /// the cluster's CA. With it, the node serves TLS on loopback too. The node reloads the
-    /// certificate and key when they change.
-    #[arg(long, env = "WRIT_TLS_CERT")]
-    pub tls_cert: Option<PathBuf>,
-    /// A PEM file with the certificate's private key, unencrypted.
-    #[arg(long, env = "WRIT_TLS_KEY")]
-    pub tls_key: Option<PathBuf>,
-    /// The DNS names and IP addresses by which clients reach this writer, besides its advertised
-    /// host. Its certificate from the cluster's CA gets them.
-    #[arg(long, env = "WRIT_TLS_NAMES", value_delimiter = ',')]
-    pub tls_names: Vec<HostName>,
-    /// The DNS names and IP addresses by which clients reach read replicas, such as
-    /// `*.replicas.example.com`. Every replica's certificate gets all of them. Give every writer
-    /// the same list.
-    #[arg(long, env = "WRIT_TLS_REPLICA_NAMES", value_delimiter = ',')]
-    pub tls_replica_names: Vec<HostName>,
-    /// Serve plain HTTP beyond loopback too, unless `tls.cert` is set. Secret keys and passwords
-    /// then cross the network unencrypted.
-    #[arg(long, env = "WRIT_TLS_ALLOW_PLAINTEXT", num_args = 0..=1, default_missing_value = "true")]
-    pub tls_allow_plaintext: Option<bool>,
+settings! {
+    /// TLS for the AWS listener.
+    pub struct Tls {
+        /// A PEM file with a certificate chain for the AWS listener, in place of the certificate
+        /// from the cluster's CA. With it, the node serves TLS on loopback too. The node reloads
+        /// the certificate and key when they change.
+        pub cert: Option<PathBuf> = None,
+        /// A PEM file with the certificate's private key, unencrypted.
+        pub key: Option<PathBuf> = None,
+        /// The DNS names and IP addresses by which clients reach this writer, besides its
+        /// advertised host. Its certificate from the cluster's CA gets them.
+        pub names: Vec<HostName> = Vec::new(),
+        /// The DNS names and IP addresses by which clients reach read replicas, such as
+        /// `*.replicas.example.com`. Every replica's certificate gets all of them. Give every
+        /// writer the same list.
+        pub replica_names: Vec<HostName> = Vec::new(),
+        /// Serve plain HTTP beyond loopback too, unless `tls.cert` is set. Secret keys and
+        /// passwords then cross the network unencrypted.
+        pub allow_plaintext: bool as Toggle = false,
+    }
 }
 
 impl Tls {
-    pub(super) fn overlay(&mut self, flags: TlsFlags) {
-        let TlsFlags { tls_cert, tls_key, tls_names, tls_replica_names, tls_allow_plaintext } =
-            flags;
-        self.cert = tls_cert.or(self.cert.take());
-        self.key = tls_key.or(self.key.take());
-        if !tls_names.is_empty() {
-            self.names = tls_names;
-        }
-        if !tls_replica_names.is_empty() {
-            self.replica_names = tls_replica_names;
-        }
-        self.allow_plaintext = tls_allow_plaintext.unwrap_or(self.allow_plaintext);
-    }
-
     /// Returns the rule that these settings break, if any.
     pub(super) fn fault(&self, role: Role) -> Option<&'static str> {
         let lists = [&self.names, &self.replica_names];

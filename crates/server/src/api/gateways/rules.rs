@@ -15,7 +15,7 @@ use wire::v1::NodeFault;
 use super::s3_store::S3Store;
 use crate::{
     authn::oidc::bearer::BearerTokens,
-    config::{Config, Flags, GatewayFlags, GatewaySettings, StoreFiles},
+    config::{Config, Flags, GatewaySettings, Overrides, StoreFiles},
     observability::metrics::Count,
     runtime::shutdown::Stop,
 };
@@ -135,13 +135,13 @@ fn with_files(settings: GatewaySettings) -> Reading {
     Ok((settings, files))
 }
 
-fn read(path: &Path, gateways: GatewayFlags) -> Result<GatewaySettings, String> {
+fn read(path: &Path, overrides: Overrides) -> Result<GatewaySettings, String> {
     let text = cli_common::text_file::read(path).map(Secret::new);
     let text = text.map_err(|error| format!("cannot read `{}`: {error}", path.display()))?;
     // A failed `generate > FILE` leaves an empty file.
     if text.expose().trim().is_empty() {
         return Err(format!("`{}` is empty", path.display()));
     }
-    let config = Config::effective(Flags { gateways, ..Flags::default() }, text.expose());
+    let config = Config::effective(Flags { overrides, ..Flags::default() }, text.expose());
     config.map(|config| config.gateways).map_err(|error| error.to_string())
 }

@@ -22,7 +22,7 @@ use crate::{
         archive::{chain::Chain, folder},
         keys,
     },
-    config::archive::BucketFlags,
+    config::BucketFlags,
     crypto::pki::KeyEncryptionKey,
 };
 

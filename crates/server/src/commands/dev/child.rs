@@ -65,11 +65,13 @@ pub(super) fn ignored_variables() -> impl Iterator<Item = String> {
     names.filter(|name| PER_NODE.iter().any(|prefix| name.starts_with(prefix)))
 }
 
-/// Returns the settings in this process's variables, which the nodes inherit.
-pub(super) fn inherited_flags() -> Flags {
+/// Returns this file with the settings in this process's variables, which the nodes inherit.
+pub(super) fn inherited_flags(config: Option<PathBuf>) -> Flags {
     let variables = Flags::augment_args(clap::Command::new("writ")).try_get_matches_from(["writ"]);
     // No node starts with a variable that is invalid.
-    variables.and_then(|matches| Flags::from_arg_matches(&matches)).unwrap_or_default()
+    let mut flags = variables.and_then(|it| Flags::from_arg_matches(&it)).unwrap_or_default();
+    flags.config = config;
+    flags
 }
 
 /// Starts a node.

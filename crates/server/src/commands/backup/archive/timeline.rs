@@ -13,7 +13,7 @@ use crate::{
         archive::{chain::Chain, folder::cluster_of, others, storage::Storage},
         bucket::Patience,
     },
-    config::archive::BucketFlags,
+    config::BucketFlags,
     crypto::pki::KeyEncryptionKey,
 };
 

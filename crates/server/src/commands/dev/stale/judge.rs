@@ -30,7 +30,7 @@ use crate::{
         },
         serve::copy::{Copier, Failure, NodeCopy},
     },
-    config::{Config, Flags, Role},
+    config::{Config, Role},
 };
 
 /// The copies that stay for further reads and checks.
@@ -418,8 +418,7 @@ fn with(vector: &VersionVector, entries: &[Arc<Entry>]) -> VersionVector {
 
 /// Returns the settings that the nodes inherit, for a writer with a directory of its own.
 fn config(layout: &Layout) -> Result<Config, Failure> {
-    let flags = Flags { config: layout.config.clone(), ..child::inherited_flags() };
-    let mut config = Config::load(flags)?;
+    let mut config = Config::load(child::inherited_flags(layout.config.clone()))?;
     config.data_dir = layout.directory().join("copies");
     config.node.role = Role::Writer;
     config.kek_file = Some(layout.kek_file());
