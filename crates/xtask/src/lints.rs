@@ -8,8 +8,18 @@
 use crate::workspace::{Error, Workspace};
 
 /// The crates that open, wait, read clocks or draw random bytes.
-const SHELL: &[&str] =
-    &["agent", "bench", "cli", "cli-common", "rpc", "server", "store", "writ", "xtask"];
+const SHELL: &[&str] = &[
+    "agent",
+    "bench",
+    "cli",
+    "cli-common",
+    "dev-cluster",
+    "rpc",
+    "server",
+    "store",
+    "writ",
+    "xtask",
+];
 
 /// Examines the manifests and looks for lint settings.
 ///
