@@ -15,15 +15,11 @@ use std::{
 use clap::{ArgMatches, Args as _, CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 use clap_complete::Shell;
 use cli_common::options::Format;
+use dev_cluster::{DevArguments, control, temporary};
 use mimalloc::MiMalloc;
 use serde_json::json;
 use server::{
-    commands::{
-        dev::{DevArguments, partition, temporary},
-        health,
-        history::Offline,
-        reload, route, secret,
-    },
+    commands::{health, history::Offline, reload, route, secret},
     config::{Config, Flags, Log, LogFormat, Otlp},
     observability::telemetry,
 };
@@ -139,7 +135,7 @@ enum DevCommand {
     /// The report goes to standard error. The exit status is the command's.
     Run(Box<temporary::Arguments>),
     #[command(flatten)]
-    Control(partition::Command),
+    Control(control::Command),
 }
 
 #[derive(Subcommand)]
@@ -206,7 +202,7 @@ fn main() -> ExitCode {
             runtime.block_on(dev_run(*arguments))
         }
         Command::Dev { arguments: _, command: Some(DevCommand::Control(command)) } => runtime
-            .block_on(partition::run(command))
+            .block_on(control::run(command))
             .map_or_else(|error| fail(&error.to_string()), |text| show(&text)),
         Command::Backup(command) => runtime.block_on(backup(command)),
         Command::Recover(arguments) => runtime.block_on(recover(&arguments)),
@@ -343,7 +339,7 @@ async fn dev(arguments: DevArguments) -> ExitCode {
     let greet = |text: &str| {
         let _ = show(text);
     };
-    match server::commands::dev::run(arguments, greet).await {
+    match dev_cluster::run(arguments, greet).await {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => fail(&error.to_string()),
     }

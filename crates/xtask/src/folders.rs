@@ -134,7 +134,7 @@ mod tests {
             "use super::super::api;",
         ] {
             assert_eq!(faults("engine/scrub.rs", code), ["`engine` may not use `api`"], "{code}");
-            assert!(faults("commands/dev.rs", code).is_empty(), "{code}");
+            assert!(faults("commands/serve.rs", code).is_empty(), "{code}");
         }
     }
 

@@ -81,7 +81,8 @@ const UNSIGNED_BODIES_BYTES_MAX: usize = 8 << 20;
 
 const UNSIGNED_LIMITS: &str = " for an unsigned request. A WebIdentityToken has at most 20000 \
     characters, and a SAMLAssertion at most 100000";
-pub(crate) const REQUEST_ID: &str = "x-amzn-requestid";
+/// The header with the id of a request.
+pub const REQUEST_ID: &str = "x-amzn-requestid";
 /// The ids of the open conflicts about what an answer shows, with commas between them.
 const CONTESTED: &str = "x-writ-contested";
 /// Lists the read replicas that a wait reported as fenced.
@@ -444,7 +445,8 @@ fn check_head(parts: &Parts, length: Option<u64>) -> Result<(Until, Signer), Api
     }
 }
 
-pub(crate) fn read_form(parts: &Parts, body: &[u8]) -> Result<Form, (Service, ApiError)> {
+/// Reads the parameters of an AWS call. An error comes with the service whose format it takes.
+pub fn read_form(parts: &Parts, body: &[u8]) -> Result<Form, (Service, ApiError)> {
     match text(parts, const { HeaderName::from_static(TARGET) }) {
         Some(target) => {
             Form::parse_json(target, body).map_err(|error| (Service::Organizations, error))

@@ -152,16 +152,12 @@ pub(super) async fn refuse(
 }
 
 /// Encodes an error in the request's protocol.
-pub(crate) fn refusal(
-    parts: &Parts,
-    error: &ApiError,
-    for_query: &ApiError,
-) -> Response<Full<Bytes>> {
+pub fn refusal(parts: &Parts, error: &ApiError, for_query: &ApiError) -> Response<Full<Bytes>> {
     Shape::of(parts).refusal(error, for_query)
 }
 
 /// Returns true for the paths of checks, plans and gateways.
-pub(crate) fn is_decision(path: &str) -> bool {
+pub fn is_decision(path: &str) -> bool {
     matches!(path, "/v1/check" | "/v1/check/batch" | "/v1/authorize" | "/v1/plan")
         || path == "/v1/authenticate"
         || Protocol::at(path).is_some()

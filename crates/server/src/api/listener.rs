@@ -31,7 +31,7 @@ use tokio::{
 pub(crate) use self::port::{Port, UnixPort};
 pub use self::proxies::Proxies;
 pub(crate) use self::proxies::{FORWARDED_FOR, Sender};
-pub(crate) use self::streamed::StreamedBody;
+pub use self::streamed::StreamedBody;
 use crate::{
     crypto::server_certificate::Certificate, observability::metrics::Count, runtime::shutdown::Stop,
 };

@@ -26,7 +26,7 @@ pub async fn run(address: &str) -> Result<(), String> {
 }
 
 /// Returns the whole HTTP reply to `GET /readyz`.
-pub(super) async fn ask(address: &str) -> std::io::Result<String> {
+pub async fn ask(address: &str) -> std::io::Result<String> {
     let mut stream = TcpStream::connect(address).await?;
     let request = format!("GET /readyz HTTP/1.1\r\nHost: {address}\r\nConnection: close\r\n\r\n");
     stream.write_all(request.as_bytes()).await?;

@@ -35,7 +35,7 @@ pub struct Offline {
     #[arg(long, requires = "archive", value_name = "NAME")]
     timeline: Option<String>,
     /// The account to read, if the cluster has several.
-    #[arg(long, requires = "archive", value_name = "ID", value_parser = super::dev::parse_account)]
+    #[arg(long, requires = "archive", value_name = "ID", value_parser = parse_account)]
     account_id: Option<AccountId>,
 }
 
@@ -103,4 +103,9 @@ impl Offline {
             ))),
         }
     }
+}
+
+/// Parses the value of `--account-id`.
+pub fn parse_account(text: &str) -> Result<AccountId, String> {
+    text.parse().map_err(|constraint: model::Constraint| constraint.to_string())
 }

@@ -1,8 +1,8 @@
-//! The commands that run nodes or open a data directory: `writ server`, `writ dev`, `writ backup`
-//! and `writ recover`. Only this folder wires the others together.
+//! The commands that run nodes or open a data directory: `writ server`, `writ backup` and
+//! `writ recover`. Only this folder wires the others together.
 
 pub mod backup;
-pub mod dev;
+pub mod dev_support;
 pub mod health;
 pub mod history;
 pub mod recover;

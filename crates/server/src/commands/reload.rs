@@ -7,7 +7,7 @@ use std::io;
 use tokio::signal::unix::{SignalKind, signal};
 use tracing::level_filters::LevelFilter;
 
-use super::dev::switch;
+use super::dev_support::orders;
 use crate::{
     config::{Config, Flags, Setting},
     observability::telemetry::{LogFilter, Telemetry},
@@ -23,7 +23,7 @@ pub fn on_hangup(
     telemetry: &Telemetry,
 ) -> io::Result<impl Future<Output = ()> + Send + use<>> {
     // A node of `writ dev` must end with its terminal, as its parent does.
-    let is_dev = std::env::var_os(switch::VARIABLE).is_some();
+    let is_dev = std::env::var_os(orders::VARIABLE).is_some();
     let hangups = (!is_dev).then(|| signal(SignalKind::hangup())).transpose()?;
     let (running, filter) = (running.settings(), telemetry.filter.clone());
     Ok(async move {

@@ -61,7 +61,7 @@ impl ProfileSettings {
     }
 
     /// Whether the settings choose the lease, the deadline or the limit for static replicas.
-    pub(crate) fn chooses_for_outages(&self) -> bool {
+    pub fn chooses_for_outages(&self) -> bool {
         let terms = |it: &Self| (it.lease_ms, it.deadline, it.static_for);
         terms(self) != terms(&Self::default())
     }

@@ -23,13 +23,15 @@ const WAITS_MAX: usize = 4096;
 
 /// The simulated faults of a cluster's replication.
 #[derive(Clone, Debug, Default, Deserialize, Serialize)]
-pub(crate) struct Faults {
-    pub(crate) lag_ms: u64,
-    /// If true, the lag of a transaction runs out only after [`Gate::start_timing`].
-    pub(crate) is_endless: bool,
-    pub(crate) is_held: bool,
+pub struct Faults {
+    /// The delay of each transaction.
+    pub lag_ms: u64,
+    /// If true, the lag of a transaction runs out only after `Gate::start_timing`.
+    pub is_endless: bool,
+    /// If true, no transaction or snapshot passes, despite any wait.
+    pub is_held: bool,
     /// The ids of the nodes that are cut off.
-    pub(crate) cut: BTreeSet<u32>,
+    pub cut: BTreeSet<u32>,
 }
 
 #[derive(Default)]

@@ -484,7 +484,7 @@ pub(crate) fn with_ctx<T>(
 }
 
 /// Runs `work` in a task of its own, so that dropping the returned future does not cancel it.
-pub(crate) async fn detached<T: Send + 'static>(
+pub async fn detached<T: Send + 'static>(
     work: impl Future<Output = T> + Send + 'static,
 ) -> Result<T, Stopping> {
     let (sender, receiver) = tokio::sync::oneshot::channel();

@@ -32,7 +32,7 @@ pub(super) const ANSWER_WITHIN: Duration = Duration::from_secs(50);
 const RESPONSE_BYTES_MAX: usize = 64 << 20;
 
 /// Returns true if the path has the prefix `/~strict/`.
-pub(crate) fn is_strict(path: &str) -> bool {
+pub fn is_strict(path: &str) -> bool {
     path.split('/').any(|part| part == "~strict")
 }
 

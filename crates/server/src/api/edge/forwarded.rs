@@ -57,8 +57,8 @@ pub(crate) trait ProxyHandler: Send + Sync {
     ) -> Result<Reply, Refusal>;
 }
 
-/// Runs at the replica.
-pub(crate) fn encode(head: &Parts, context: &RequestContext, body: &[u8]) -> v1::ConsoleRequest {
+/// Encodes a request, so that another node can answer it.
+pub fn encode(head: &Parts, context: &RequestContext, body: &[u8]) -> v1::ConsoleRequest {
     v1::ConsoleRequest {
         method: head.method.to_string(),
         target: head.uri.to_string(),

@@ -17,7 +17,8 @@ pub(crate) static TOKEN_HEADER: HeaderName = HeaderName::from_static(TOKEN);
 /// The longest user agent that conditions see, in bytes.
 const USER_AGENT_BYTES_MAX: usize = 1024;
 
-pub(crate) fn request_context(client: &Client, parts: &Parts, region: &str) -> RequestContext {
+/// Returns the facts about a request that conditions can test.
+pub fn request_context(client: &Client, parts: &Parts, region: &str) -> RequestContext {
     let address = Some(client.address.ip());
     let (source_ip, proxy_ip) = if client.is_proxy { (None, address) } else { (address, None) };
     let context = context(source_ip, client.secure, &parts.headers);
@@ -47,7 +48,8 @@ pub(crate) fn not_found(message: &str) -> ApiError {
     ApiError { status: 404, code: "NotFound", ..ApiError::invalid_input(message) }
 }
 
-pub(crate) fn body_error(error: BodyError, limits: BodyLimits) -> ApiError {
+/// Returns the error for a body that the node could not read within its limits.
+pub fn body_error(error: BodyError, limits: BodyLimits) -> ApiError {
     let (bytes_max, seconds) = (limits.bytes_max, limits.within.as_secs());
     let (code, status, message) = match error {
         BodyError::TooLarge => (
@@ -77,13 +79,14 @@ pub(crate) fn tokens(parts: &Parts) -> Option<String> {
     (!tokens.is_empty()).then_some(tokens)
 }
 
-pub(crate) fn signable_headers(parts: &Parts) -> Vec<(String, Vec<u8>)> {
+/// Returns the headers in the form that [`as_signed`] takes.
+pub fn signable_headers(parts: &Parts) -> Vec<(String, Vec<u8>)> {
     let headers = parts.headers.iter();
     headers.map(|(name, value)| (name.as_str().to_owned(), value.as_bytes().to_vec())).collect()
 }
 
 /// A request's head as it was signed.
-pub(crate) fn as_signed<'a>(parts: &'a Parts, headers: &'a [(String, Vec<u8>)]) -> HttpRequest<'a> {
+pub fn as_signed<'a>(parts: &'a Parts, headers: &'a [(String, Vec<u8>)]) -> HttpRequest<'a> {
     HttpRequest {
         method: parts.method.as_str(),
         path: parts.uri.path(),

@@ -18,7 +18,7 @@ pub(super) type Body = Either<Full<Bytes>, StreamBody<Frames>>;
 
 /// An extension of a response that replaces its body.
 #[derive(Clone)]
-pub(crate) struct StreamedBody(Arc<Mutex<Frames>>);
+pub struct StreamedBody(Arc<Mutex<Frames>>);
 
 impl StreamedBody {
     /// Makes `pieces` the body. The connection closes after the last piece.
@@ -29,8 +29,8 @@ impl StreamedBody {
         Self::attach_fallible(response, pieces.map(Ok));
     }
 
-    /// Like [`Self::attach`]. An error closes the connection without the body's end.
-    pub(crate) fn attach_fallible(
+    /// Makes `pieces` the body. An error closes the connection without the body's end.
+    pub fn attach_fallible(
         response: &mut Response<Full<Bytes>>,
         pieces: impl Stream<Item = io::Result<Bytes>> + Send + 'static,
     ) {

@@ -16,7 +16,7 @@ use crate::{
         },
         name_claims, profile, streams,
     },
-    commands::dev::switch,
+    commands::dev_support::switch,
     config::{Config, Role},
     crypto::kek::Keks,
     engine::{huge_pages, last_contact, scrub, snapshots},

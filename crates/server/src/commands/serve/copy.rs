@@ -2,11 +2,14 @@
 //!
 //! **Invariants.** A copy has no port, peer, audit trail or usage task. Its Raft has no members.
 //! So no request to it changes the cluster.
+//!
+//! The public functions box their futures, so that the calling crate does not compile them again.
 
 use std::{convert::Infallible, error::Error, sync::Arc};
 
 use bytes::Bytes;
 use crdt::NodeId;
+use futures_util::future::BoxFuture;
 use http::Request;
 use http_body_util::{BodyExt as _, Full};
 use hyper::{client, server, service::service_fn};
@@ -39,10 +42,10 @@ use crate::{
 };
 
 /// The reason that a copy gave no answer. The report only shows it.
-pub(crate) type Failure = Box<dyn Error + Send + Sync>;
+pub type Failure = Box<dyn Error + Send + Sync>;
 
 /// The parts that all copies share.
-pub(crate) struct Copier {
+pub struct Copier {
     config: Config,
     home: LocalNode,
     store: Store,
@@ -52,20 +55,24 @@ pub(crate) struct Copier {
 }
 
 /// A running copy. It ends when it is dropped.
-pub(crate) struct NodeCopy(Routes);
+pub struct NodeCopy(Routes);
 
 impl Copier {
     /// `config` is a writer's, with a data directory that does not exist yet.
-    pub(crate) async fn start(config: Config, home: LocalNode) -> Result<Self, Failure> {
-        data_dir::create_dir(&config.data_dir)?;
-        let store = Store::create(&data_dir::store_dir(&config.data_dir), store_identity(&home))?;
-        let control = Arc::new(super::start_raft(&config, &home, store.handle()).await?);
-        let federation = Federation::new(&config.web_identity)?;
-        Ok(Self { config, home, store, control, federation, metrics: Arc::default() })
+    #[inline(never)]
+    pub fn start(config: Config, home: LocalNode) -> BoxFuture<'static, Result<Self, Failure>> {
+        Box::pin(async move {
+            data_dir::create_dir(&config.data_dir)?;
+            let store =
+                Store::create(&data_dir::store_dir(&config.data_dir), store_identity(&home))?;
+            let control = Arc::new(super::start_raft(&config, &home, store.handle()).await?);
+            let federation = Federation::new(&config.web_identity)?;
+            Ok(Self { config, home, store, control, federation, metrics: Arc::default() })
+        })
     }
 
     /// Returns a writer with these identities and this control state.
-    pub(crate) fn node(&self, identity: Identity, control: &ControlState) -> Result<Node, Failure> {
+    pub fn node(&self, identity: Identity, control: &ControlState) -> Result<Node, Failure> {
         let id = control.writers().next().map_or(NodeId(self.home.node), |entry| entry.node);
         let mut node = Node::new(id, self.home.cluster_id.clone(), node::Role::Writer);
         node.set_quotas(self.config.quotas().unwrap_or_default());
@@ -77,7 +84,8 @@ impl Copier {
         Ok(node)
     }
 
-    pub(crate) fn serve(&self, node: Node) -> NodeCopy {
+    /// Starts a copy that answers from this node.
+    pub fn serve(&self, node: Node) -> NodeCopy {
         let Self { config, home, store, control, federation, metrics } = self;
         let (core, task) = handle::new(node, Discard, metrics.clone());
         // The task ends with the last handle.
@@ -93,35 +101,47 @@ impl Copier {
         NodeCopy(services.http(console, resources))
     }
 
-    pub(crate) async fn stop(self) -> Result<(), ServerError> {
-        self.control.shutdown().await;
-        super::close(self.store).await
+    /// Stops the shared Raft, and closes the shared store.
+    #[inline(never)]
+    pub fn stop(self) -> BoxFuture<'static, Result<(), ServerError>> {
+        Box::pin(async move {
+            self.control.shutdown().await;
+            super::close(self.store).await
+        })
     }
 }
 
 impl NodeCopy {
     /// Returns the status and body of the answer to an AWS call or a check.
-    pub(crate) async fn ask(&self, request: &v1::ConsoleRequest) -> Result<(u16, Bytes), Failure> {
-        let (parts, _, body) = forwarded::decode(request.clone()).map_err(|it| it.api.message)?;
-        if !is_decision(parts.uri.path()) {
-            let answer = self.0.aws.run_without_waits(request.clone()).await;
-            let answer = answer.map_err(|error| error.api.message)?;
-            return Ok((answer.status.try_into()?, answer.body.into()));
-        }
-        // These handlers take the body of a connection.
-        let (near, far) = tokio::io::duplex(64 << 10);
-        let service = service_fn(|request| async {
-            Ok::<_, Infallible>(self.0.handle(Client::local(), request).await)
-        });
-        let serving =
-            server::conn::http1::Builder::new().serve_connection(TokioIo::new(far), service);
-        let (mut sender, connection) = client::conn::http1::handshake(TokioIo::new(near)).await?;
-        let answer = async move {
-            let request = Request::from_parts(parts, Full::<Bytes>::from(body));
-            let (head, body) = sender.send_request(request).await?.into_parts();
-            Ok((head.status.as_u16(), body.collect().await?.to_bytes()))
-        };
-        tokio::join!(answer, connection, serving).0
+    #[inline(never)]
+    pub fn ask<'a>(
+        &'a self,
+        request: &'a v1::ConsoleRequest,
+    ) -> BoxFuture<'a, Result<(u16, Bytes), Failure>> {
+        Box::pin(async move {
+            let (parts, _, body) =
+                forwarded::decode(request.clone()).map_err(|it| it.api.message)?;
+            if !is_decision(parts.uri.path()) {
+                let answer = self.0.aws.run_without_waits(request.clone()).await;
+                let answer = answer.map_err(|error| error.api.message)?;
+                return Ok((answer.status.try_into()?, answer.body.into()));
+            }
+            // These handlers take the body of a connection.
+            let (near, far) = tokio::io::duplex(64 << 10);
+            let service = service_fn(|request| async {
+                Ok::<_, Infallible>(self.0.handle(Client::local(), request).await)
+            });
+            let serving =
+                server::conn::http1::Builder::new().serve_connection(TokioIo::new(far), service);
+            let (mut sender, connection) =
+                client::conn::http1::handshake(TokioIo::new(near)).await?;
+            let answer = async move {
+                let request = Request::from_parts(parts, Full::<Bytes>::from(body));
+                let (head, body) = sender.send_request(request).await?.into_parts();
+                Ok((head.status.as_u16(), body.collect().await?.to_bytes()))
+            };
+            tokio::join!(answer, connection, serving).0
+        })
     }
 }
 

@@ -110,7 +110,7 @@ impl Services {
             federation.verifier.clone(),
             cluster.openings.clone(),
         ));
-        if host == Host::Copy || crate::commands::dev::switch::is_temporary() {
+        if host == Host::Copy || crate::commands::dev_support::switch::is_temporary() {
             tokens.share_rules();
         }
         let dispatcher =

@@ -4,9 +4,10 @@ use std::{collections::BTreeSet, fmt, time::Instant};
 
 use crdt::VersionVector;
 use serde::Serialize;
+use server::{config::Role, runtime::clock};
 
 use super::{Call, Class, Kind, remedy::Remedy};
-use crate::{commands::dev::Place, config::Role, runtime::clock};
+use crate::Place;
 
 /// The calls that the timeline shows besides the stale ones.
 const MARKS_MAX: usize = 5_000;

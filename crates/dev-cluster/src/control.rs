@@ -7,13 +7,14 @@ use std::{fs, io, path::PathBuf, time::Duration};
 use clap::{Args, Subcommand};
 use cli_common::options::Format;
 use serde_json::Value;
+use server::commands::dev_support::{
+    orders::{Change, ClusterOrder},
+    socket,
+};
 use thiserror::Error;
 
 use super::{
-    DEFAULT_DIRECTORY, DIRECTORY_VARIABLE, DevError,
-    layout::RESULT_FILE,
-    socket,
-    supervisor::{Change, Order, Shown},
+    DEFAULT_DIRECTORY, DIRECTORY_VARIABLE, DevError, layout::RESULT_FILE, supervisor::Shown,
 };
 
 /// Longer than a node's start.
@@ -159,15 +160,15 @@ pub async fn run(command: Command) -> Result<String, Error> {
         Command::Pause(OneNode { node, target }) => (Change::Pause(node), target),
         Command::Start(OneNode { node, target }) => (Change::Start(node), target),
         Command::Account(target) => (Change::NewAccount, target),
-        Command::Mark { name, target } => return send(Order::Mark(name), target).await,
+        Command::Mark { name, target } => return send(ClusterOrder::Mark(name), target).await,
         Command::Report { account_id, target } => {
-            return send(Order::Report(account_id.map(|id| id.to_string())), target).await;
+            return send(ClusterOrder::Report(account_id.map(|id| id.to_string())), target).await;
         }
     };
-    send(Order::Change(change), target).await
+    send(ClusterOrder::Change(change), target).await
 }
 
-async fn send(order: Order, Target { data_dir, output }: Target) -> Result<String, Error> {
+async fn send(order: ClusterOrder, Target { data_dir, output }: Target) -> Result<String, Error> {
     let not_running = || Error::NotRunning(data_dir.clone());
     let path = data_dir.join(RESULT_FILE);
     let unreadable = |error: io::Error| {

@@ -16,6 +16,11 @@ use http_body_util::{BodyExt as _, Full};
 use hyper::body::{Body as _, Incoming};
 use hyper_util::rt::TokioIo;
 use rpc::bodies::Bodies;
+use server::{
+    api::listener::{Client, Handler, Limits, StreamedBody},
+    commands::dev_support::{body_error, detached, refusal, serve_http},
+    runtime::shutdown,
+};
 use tokio::net::{TcpListener, TcpStream};
 
 pub(super) use self::route::Route;
@@ -25,16 +30,6 @@ use super::{
     layout::WATCHED,
     nodes::Nodes,
     stale::{Call, Class, Observer},
-};
-use crate::{
-    api::{
-        edge::request::body_error,
-        http::refusal,
-        listener::{self, Client, Handler, Limits, StreamedBody, Transport},
-    },
-    observability::metrics::Count,
-    runtime::shutdown,
-    service::call::detached,
 };
 
 /// Names the node that answered, by its number.
@@ -84,15 +79,7 @@ impl Endpoints {
     pub(super) async fn serve(&self) {
         let ((_stopper, stop), mut all) = (shutdown::pair(), Vec::new());
         for (port, endpoint) in self.0.clone() {
-            let (plain, limits) = (Transport::default(), Limits::default());
-            all.push(listener::serve_port(
-                plain,
-                port,
-                endpoint,
-                limits,
-                Count::default(),
-                stop.clone(),
-            ));
+            all.push(serve_http(port, endpoint, stop.clone()));
         }
         join_all(all).await;
         std::future::pending().await

@@ -7,8 +7,7 @@ use bytes::Bytes;
 use http::{HeaderValue, Method, Response, StatusCode, header, request::Parts};
 use http_body_util::Full;
 use serde_json::json;
-
-use crate::api::http::is_decision;
+use server::commands::dev_support::is_decision;
 
 const PREFIX: &str = "AWS_ENDPOINT_URL_";
 const CODE: &str = "UnsupportedService";
@@ -37,7 +36,7 @@ const VARIABLES: [(&str, &str); 14] = [
 pub(super) struct OtherService(String);
 
 /// Returns true for the variable with the endpoint of a service that Writ lacks.
-pub(in crate::commands::dev) fn is_endpoint_variable(name: &str) -> bool {
+pub(crate) fn is_endpoint_variable(name: &str) -> bool {
     name.starts_with(PREFIX) && !API_SERVICES.iter().chain(&OWN).any(|own| variable(own) == name)
 }
 

@@ -15,7 +15,7 @@ use tokio::{
 };
 
 use super::Error;
-use crate::commands::dev::{
+use crate::{
     Account, DIRECTORY_VARIABLE,
     endpoint::other_services::is_endpoint_variable,
     layout::{Layout, WATCHED},

@@ -15,6 +15,10 @@ use std::{
 use clap::{Args as _, FromArgMatches as _};
 use model::Secret;
 use rustix::process::{Pid, Signal, kill_process};
+use server::{
+    commands::dev_support::{Faults, ask_readiness, orders},
+    config::{Flags, Role},
+};
 use tokio::{
     process::{Child as Process, Command},
     time::{Instant, sleep, timeout},
@@ -23,12 +27,6 @@ use tokio::{
 use super::{
     DevError, Place,
     layout::{Layout, REGION},
-    switch,
-};
-use crate::{
-    commands::health::ask,
-    config::{Flags, Role},
-    engine::gate::Faults,
 };
 
 const POLL: Duration = Duration::from_millis(10);
@@ -98,8 +96,8 @@ pub(super) fn spawn(
     {
         command.env(ISSUER_URL, format!("http://{}", layout.address(first, 0)));
     }
-    let settings = switch::Settings { faults, dies_with_parent: layout.is_temporary() };
-    command.env(switch::VARIABLE, serde_json::json!(settings).to_string());
+    let settings = orders::Settings { faults, dies_with_parent: layout.is_temporary() };
+    command.env(orders::VARIABLE, serde_json::json!(settings).to_string());
     let flag = |command: &mut Command, name: &str, value: String| {
         command.arg(name).arg(value);
     };
@@ -198,8 +196,8 @@ impl Child {
         within: Duration,
     ) -> Result<(), DevError> {
         let (deadline, directory) = (Instant::now() + within, layout.node_dir(&self.place));
-        let order = switch::Order::Position;
-        while !matches!(switch::ask::<switch::Vector>(&directory, &order).await, Ok(Some(_))) {
+        let order = orders::Order::Position;
+        while !matches!(orders::ask::<orders::Vector>(&directory, &order).await, Ok(Some(_))) {
             self.check(deadline, "did not start in time")?;
             sleep(POLL).await;
         }
@@ -252,7 +250,7 @@ impl Child {
 
 /// Asks the node with this ops address whether it is ready, and returns the reason if it is not.
 pub(super) async fn probe(ops: &str) -> Result<(), String> {
-    match timeout(Duration::from_secs(1), ask(ops)).await {
+    match timeout(Duration::from_secs(1), ask_readiness(ops)).await {
         Ok(Ok(answer)) if answer.starts_with("HTTP/1.1 200") => Ok(()),
         Ok(Ok(answer)) => Err(answer.lines().last().unwrap_or_default().to_owned()),
         Ok(Err(error)) => Err(error.to_string()),

@@ -1,4 +1,4 @@
-//! What an operator does to make a cluster: the calls to the first node, with its certificate.
+//! The gRPC calls that set a cluster up. They go to a node, and use that node's certificate.
 //!
 //! **Must not know:** processes.
 

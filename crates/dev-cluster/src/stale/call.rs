@@ -13,23 +13,19 @@ use aws_api::{
 };
 use http::request::Parts;
 use serde_json::Value;
+use server::{
+    api::listener::Client,
+    commands::dev_support::{
+        as_signed, encode_request, is_decision, is_strict, read_form, request_context,
+        signable_headers,
+    },
+    runtime::clock,
+};
 use wire::v1;
 
 use super::{
     answer::{fields, shorten},
-    named::Named,
-};
-use crate::{
-    api::{
-        aws::{read_form, strict::is_strict},
-        edge::{
-            forwarded,
-            request::{as_signed, request_context, signable_headers},
-        },
-        http::is_decision,
-        listener::Client,
-    },
-    runtime::clock,
+    entities::Named,
 };
 
 /// The endings of the parameters that name a call's subject.
@@ -90,7 +86,7 @@ impl Call {
         Self {
             class,
             fingerprint: fingerprint(parts, body, access_key_id.as_deref()),
-            request: forwarded::encode(parts, &request_context(client, parts, ""), body),
+            request: encode_request(parts, &request_context(client, parts, ""), body),
             action: shorten(action),
             named: if class == Class::Write { Named::all(action, &parameters) } else { Vec::new() },
             subject: subject(parameters),

@@ -7,8 +7,16 @@ use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use model::AccountId;
 use rustix::process::Signal;
-use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
+use server::{
+    commands::dev_support::{
+        Faults,
+        orders::{self, Change, ClusterOrder},
+        socket::{self, Reply, reply},
+    },
+    config::Role,
+    runtime::random,
+};
 use tokio::{
     net::{TcpStream, UnixListener},
     sync::{Mutex, watch},
@@ -17,46 +25,17 @@ use tokio::{
 use super::{
     Account, ClusterArguments, DevError, Place, READY_WITHIN,
     child::{self, Child},
+    cluster_calls,
+    control::Error,
     demo,
     endpoint::Endpoints,
     layout::{Layout, account_json},
     nodes::{Nodes, State},
-    operator,
-    partition::Error,
-    socket::{self, Reply, reply},
+    operator_commands::Dump,
     stale::Observer,
-    subcommand::Dump,
-    switch::{self, Vector},
 };
-use crate::{config::Role, engine::gate::Faults, runtime::random};
 
 const NO_OBSERVER: &str = "only `writ dev run` compares answers";
-
-#[derive(Deserialize, Serialize)]
-pub(super) enum Order {
-    /// Returns a [`Shown`].
-    Change(Change),
-    /// Returns the stale answers so far, of one account or all, as a [`Shown`].
-    Report(Option<String>),
-    /// A wait needs these transactions at the nodes with these ids.
-    Expedite(BTreeSet<u32>, Vector),
-    /// A wait needs all transactions so far at every node.
-    StartTiming,
-    /// Names the calls from now on. Returns a [`Shown`].
-    Mark(String),
-}
-
-#[derive(Clone, Copy, Deserialize, Serialize)]
-pub(super) enum Change {
-    Cut(u32),
-    Heal,
-    Hold,
-    Release,
-    Kill(u32),
-    Pause(u32),
-    Start(u32),
-    NewAccount,
-}
 
 /// A result as text and as JSON.
 pub(super) type Shown = (String, String);
@@ -105,7 +84,7 @@ impl Supervisor {
         let ids = ids.collect::<Result<_, DevError>>()?;
         let lag_ms = arguments.lag.unwrap_or_default().as_millis().try_into().unwrap_or(u64::MAX);
         let applied = async {
-            self.nodes.ask_all::<()>(layout.places(), &switch::Order::AwaitStatic).await?;
+            self.nodes.ask_all::<()>(layout.places(), &orders::Order::AwaitStatic).await?;
             let set_lag = self.nodes.apply(|state| {
                 (state.ids, state.faults.lag_ms) = (ids, lag_ms);
                 state.faults.is_endless = arguments.has_endless_lag;
@@ -120,7 +99,7 @@ impl Supervisor {
     /// Writes `dev.json`, and returns the text to show.
     pub(super) async fn publish(&self, account: &Account) -> Result<String, DevError> {
         let layout = &self.nodes.layout;
-        let root_link = operator::root_link(layout, account).await?;
+        let root_link = cluster_calls::root_link(layout, account).await?;
         layout.publish(account, &self.with_pids(<[u32]>::to_vec).await, root_link.as_deref())?;
         Ok(layout.greeting(account, root_link.as_deref()) + &demo::greeting(layout)?)
     }
@@ -168,23 +147,23 @@ impl Supervisor {
         goes_on
     }
 
-    async fn obey(&self, order: Order) -> Reply {
+    async fn obey(&self, order: ClusterOrder) -> Reply {
         let result = match order {
-            Order::Expedite(ids, target) => {
+            ClusterOrder::Expedite(ids, target) => {
                 let places = self.nodes.select(|state, place| ids.contains(&state.id(place)));
-                let order = switch::Order::Expedite(target);
+                let order = orders::Order::Expedite(target);
                 return reply(self.nodes.ask_all::<()>(&places, &order).await.map(drop));
             }
-            Order::StartTiming => {
+            ClusterOrder::StartTiming => {
                 self.nodes.start_timing(self.nodes.layout.places()).await;
                 return Ok(Vec::new());
             }
-            Order::Mark(name) => {
+            ClusterOrder::Mark(name) => {
                 self.observer.as_ref().ok_or(NO_OBSERVER)?.mark(&name).await;
                 Ok((String::new(), json!({ "status": "marked" })))
             }
-            Order::Change(change) => self.change(change).await,
-            Order::Report(account) => {
+            ClusterOrder::Change(change) => self.change(change).await,
+            ClusterOrder::Report(account) => {
                 let mut report = self.observer.as_ref().ok_or(NO_OBSERVER)?.report().await?;
                 account.iter().for_each(|account| report.keep_account(account));
                 Ok((report.to_string(), json!(report)))
@@ -278,7 +257,7 @@ impl Supervisor {
             return Err(Error::Failed(format!("node {} is down: start it first", place.number)));
         }
         // After SIGCONT, the node reads its streams before it learns of a new hold or cut.
-        let held = switch::Order::Apply(Faults { is_held: true, ..self.nodes.faults() });
+        let held = orders::Order::Apply(Faults { is_held: true, ..self.nodes.faults() });
         self.nodes.ask::<()>(place, &held).await?;
         self.nodes.state.send_modify(|state| state.paused.extend([place.number]));
         child.signal(Signal::STOP);
@@ -330,10 +309,10 @@ impl Supervisor {
         };
         let number = 100_000_000_000 + u64::from_le_bytes(random::bytes()) % 900_000_000_000;
         let id = AccountId::from_number(number).expect("it has twelve digits");
-        let account = operator::create_account(&nodes.layout, writer, id).await?;
+        let account = cluster_calls::create_account(&nodes.layout, writer, id).await?;
         let linked = nodes.select(State::is_linked);
         nodes.catch_up(&linked, &[*writer]).await?;
-        nodes.ask_all::<()>(&linked, &switch::Order::AwaitAccount(number)).await?;
+        nodes.ask_all::<()>(&linked, &orders::Order::AwaitAccount(number)).await?;
         Ok((format!("# account {id}\n{}", nodes.layout.exports(&account)), account_json(&account)))
     }
 

@@ -10,28 +10,24 @@ use crdt::{VersionVector, advance, covers, dominates};
 use identity::{Identity, merge::conflict::Change, reports::user_identity::account_of_key};
 use model::{AccountId, Credential, Key, UniqueId};
 use node::{ControlState, Tokens};
+use server::{
+    commands::dev_support::{
+        Copier, Failure, NodeCopy,
+        orders::{NodeState, Vector},
+    },
+    config::{Config, Role},
+};
 
 use super::{
     Call, Class, Replied,
     answer::{Answer, Kind, is_failed_wait, shorten},
+    entities::Named,
     history::{Collector, Entry, History},
-    named::Named,
     polls::Polls,
     remedy::{self, Missed, Remedy},
     report::{Event, Finding, Report},
 };
-use crate::{
-    commands::{
-        dev::{
-            Place, child,
-            layout::Layout,
-            nodes::Nodes,
-            switch::{NodeState, Vector},
-        },
-        serve::copy::{Copier, Failure, NodeCopy},
-    },
-    config::{Config, Role},
-};
+use crate::{Place, child, layout::Layout, nodes::Nodes};
 
 /// The copies that stay for further reads and checks.
 const COPIES_MAX: usize = 8;

@@ -12,20 +12,17 @@ use std::{
 };
 
 use clap::ValueEnum;
+use server::{commands::dev_support::orders::Order, config::Role};
 use wire::Message as _;
 
 use crate::{
-    commands::dev::{
-        Place,
-        nodes::{Nodes, State},
-        stale::{Call, Class, is_denial},
-        switch::Order,
-    },
-    config::Role,
+    Place,
+    nodes::{Nodes, State},
+    stale::{Call, Class, is_denial},
 };
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
-pub(in crate::commands::dev) enum Route {
+pub(crate) enum Route {
     /// IAM calls go to one writer. Credentials, permissions, STS and checks lag.
     #[default]
     Aws,

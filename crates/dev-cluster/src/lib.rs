@@ -1,25 +1,22 @@
-//! `writ dev`: a whole cluster on one machine, each node a process of its own.
+//! `writ dev`: a whole cluster on one machine, with a process for each node.
 //!
-//! **Invariants.** Nodes come to be as they do anywhere: the first initializes, the others join
-//! with one-time tokens. `dev.json` exists only while every node in it was seen ready. Started
-//! again on the same directory it resumes with the same account and key. Children are stopped by
-//! their id.
+//! **Invariants.** The nodes form their cluster as they do anywhere: the first initializes it, and
+//! the others join with single-use tokens. `dev.json` exists only while every node in it was seen
+//! ready. A second start in the same directory resumes with the same account and key. The
+//! supervisor stops its children by their process ids.
 //!
-//! **Must not know:** how a node works.
+//! **Must not know:** how a node works. `server::commands::dev_support` has the node's side.
 
 mod child;
+mod cluster_calls;
+pub mod control;
 mod demo;
 mod endpoint;
 mod layout;
 mod nodes;
-mod operator;
-pub mod partition;
-mod socket;
+mod operator_commands;
 mod stale;
-mod subcommand;
 mod supervisor;
-pub(super) mod switch;
-#[doc(hidden)]
 pub mod temporary;
 
 use std::{path::PathBuf, time::Duration};
@@ -27,15 +24,16 @@ use std::{path::PathBuf, time::Duration};
 use clap::Args;
 use cli_common::duration;
 use model::{AccountId, Secret};
+use server::{
+    commands::dev_support::{Faults, parse_account},
+    config::{Config, ConfigError, Flags, Role},
+    engine::data_dir::DataDirError,
+};
 use thiserror::Error;
 use tokio::signal::unix::{SignalKind, signal};
 
 use self::{
-    child::Child, endpoint::Route, layout::Layout, subcommand::Dump, supervisor::Supervisor,
-};
-use crate::{
-    config::{Config, ConfigError, Flags, Role},
-    engine::{data_dir::DataDirError, gate::Faults},
+    child::Child, endpoint::Route, layout::Layout, operator_commands::Dump, supervisor::Supervisor,
 };
 
 /// How long nodes may take to become ready.
@@ -46,7 +44,7 @@ const DEFAULT_DIRECTORY: &str = "writ-dev";
 /// Names the cluster for the subcommands that control it.
 const DIRECTORY_VARIABLE: &str = "WRIT_DEV_DIR";
 
-/// What can be set.
+/// The flags of `writ dev`.
 #[derive(Clone, Debug, Args)]
 pub struct DevArguments {
     #[command(flatten)]
@@ -131,10 +129,6 @@ fn parse_lag(text: &str) -> Result<Duration, String> {
     if matches!(text, "0" | "0s" | "0ms") { Ok(Duration::ZERO) } else { duration::parse(text) }
 }
 
-pub(super) fn parse_account(text: &str) -> Result<AccountId, String> {
-    text.parse().map_err(|constraint: model::Constraint| constraint.to_string())
-}
-
 /// Why there is no cluster.
 #[derive(Debug, Error)]
 pub enum DevError {
@@ -205,10 +199,10 @@ pub(crate) struct Account {
     pub(crate) secret_access_key: Secret<String>,
 }
 
-/// Runs a cluster until it is told to stop; `show` gets what people should see once it is ready.
+/// Runs a cluster until SIGINT or SIGTERM. `show` gets the greeting once the cluster is ready.
 ///
 /// # Errors
-/// When it does not come up. Whatever was started is stopped before.
+/// When the cluster does not start. The function first stops the nodes that it started.
 pub async fn run(arguments: DevArguments, mut show: impl FnMut(&str)) -> Result<(), DevError> {
     let mut interrupt = signal(SignalKind::interrupt()).map_err(DevError::Process)?;
     let mut terminate = signal(SignalKind::terminate()).map_err(DevError::Process)?;
@@ -249,7 +243,7 @@ async fn start(
         let mut token = None;
         if !layout.has_joined(place) && place.number > 1 {
             let role = place.role.to_wire();
-            token = Some(operator::create_join_token(layout, role).await?);
+            token = Some(cluster_calls::create_join_token(layout, role).await?);
         }
         children.push(child::spawn(layout, place, token, Faults::default())?);
         // One after the other, so that node numbers are those of the directories. A cluster that
@@ -270,7 +264,7 @@ async fn start(
         Some(account) => account,
         None => {
             let account =
-                operator::create_account(layout, &Place::FIRST, arguments.account_id).await?;
+                cluster_calls::create_account(layout, &Place::FIRST, arguments.account_id).await?;
             layout.save_account(&account)?;
             account
         }
@@ -279,7 +273,7 @@ async fn start(
     for dump in dumps {
         dump.import(layout).await?;
     }
-    operator::wait_for_everyone(layout).await?;
+    cluster_calls::wait_for_everyone(layout).await?;
     if needs_demo {
         demo::load(layout, &account).await?;
     }

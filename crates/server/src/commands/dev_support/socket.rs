@@ -19,24 +19,26 @@ use tokio::{
 const MESSAGE_BYTES_MAX: u64 = 256 << 20;
 
 /// An encoded result, or the cause of a failure.
-pub(super) type Reply = Result<Vec<u8>, String>;
+pub type Reply = Result<Vec<u8>, String>;
 
-pub(super) fn reply(result: Result<impl Serialize, impl ToString>) -> Reply {
+/// Encodes the result of an order.
+pub fn reply(result: Result<impl Serialize, impl ToString>) -> Reply {
     let value = result.map_err(|error| error.to_string())?;
     postcard::to_vec(&value).map_err(|error| error.to_string())
 }
 
 /// Returns the socket's name for the canonical directory of a node or a cluster.
-pub(super) fn name(directory: &Path) -> String {
+pub fn name(directory: &Path) -> String {
     format!("writ-dev-{}", sha256_hex(directory.as_os_str().as_encoded_bytes()))
 }
 
-pub(super) fn bind(name: &str) -> io::Result<UnixListener> {
+/// Binds the socket with this [`name`].
+pub fn bind(name: &str) -> io::Result<UnixListener> {
     UnixListener::bind(format!("\0{name}"))
 }
 
 /// Obeys orders, several at a time, until the future is dropped.
-pub(super) async fn serve<O: DeserializeOwned, F: Future<Output = Reply>>(
+pub async fn serve<O: DeserializeOwned, F: Future<Output = Reply>>(
     listener: &UnixListener,
     obey: impl Fn(O) -> F,
 ) {
@@ -56,7 +58,7 @@ pub(super) async fn serve<O: DeserializeOwned, F: Future<Output = Reply>>(
 }
 
 /// Sends an order. Returns `None` if no process listens for this directory.
-pub(super) async fn ask<T: DeserializeOwned>(
+pub async fn ask<T: DeserializeOwned>(
     directory: &Path,
     order: &impl Serialize,
     within: Duration,

@@ -1,4 +1,4 @@
-//! The directory of a development cluster: what is where, and what tells others about it.
+//! The directory and the ports of a development cluster, and the files that describe it to clients.
 //!
 //! **Invariants.** Files with keys are readable by their owner only and appear whole.
 //!
@@ -18,14 +18,14 @@ use cli_common::context::{Context, ContextNode};
 use data_encoding::HEXLOWER;
 use model::Secret;
 use serde_json::{Value, json};
-use tokio::net::TcpSocket;
-
-use super::{Account, ClusterArguments, DevArguments, DevError, Place};
-use crate::{
+use server::{
     config::Role,
     engine::data_dir::{self, LocalNode},
     runtime::random,
 };
+use tokio::net::TcpSocket;
+
+use super::{Account, ClusterArguments, DevArguments, DevError, Place};
 
 const KEK_FILE: &str = "kek";
 const LOCK_FILE: &str = "dev.lock";

@@ -12,17 +12,20 @@ use aws_api::{
 use model::Secret;
 use serde::Deserialize;
 use serde_json::{Value, json};
+use server::{
+    commands::dev_support::{
+        Faults,
+        orders::{self, Order},
+    },
+    config::Role,
+    engine::data_dir,
+    runtime::{clock, random},
+};
 
 use super::{
-    Account, DevError, Place,
+    Account, DevError, Place, cluster_calls,
     layout::{Layout, with_host_name},
-    operator, subcommand,
-    switch::{self, Order},
-};
-use crate::{
-    config::Role,
-    engine::{data_dir, gate::Faults},
-    runtime::{clock, random},
+    operator_commands,
 };
 
 const COMPANY: &str = include_str!("demo/company.json");
@@ -78,7 +81,7 @@ pub(super) async fn load(layout: &Layout, root: &Account) -> Result<(), DevError
 
     data_dir::write(layout.directory(), SERVICE_FILE, company.service.to_string().as_bytes())?;
     let service = layout.directory().join(SERVICE_FILE).display().to_string();
-    subcommand::run(layout, &["service", "put", &service]).await?;
+    operator_commands::run(layout, &["service", "put", &service]).await?;
     let users = company.users.iter().flat_map(|(user, groups)| {
         let join = move |group| call("AddUserToGroup", &[("UserName", user), ("GroupName", group)]);
         let groups = groups.iter().map(String::as_str);
@@ -89,7 +92,8 @@ pub(super) async fn load(layout: &Layout, root: &Account) -> Result<(), DevError
         client.send(Service::Iam, &call).await?;
     }
     for command in &company.commands {
-        subcommand::run(layout, &command.iter().map(String::as_str).collect::<Vec<_>>()).await?;
+        operator_commands::run(layout, &command.iter().map(String::as_str).collect::<Vec<_>>())
+            .await?;
     }
     add_member_account(layout, &client, &company).await?;
     for (user, call) in &company.activity {
@@ -122,7 +126,7 @@ async fn add_member_account(
     if member == client.key.account_id {
         return Ok(());
     }
-    operator::create_account(layout, &Place::FIRST, member.parse().map_err(failed)?).await?;
+    cluster_calls::create_account(layout, &Place::FIRST, member.parse().map_err(failed)?).await?;
     let made = client.send(Service::Organizations, &company.service_control_policy).await?;
     let id = made["Policy"]["PolicySummary"]["Id"].as_str().unwrap_or_default();
     let attach = call("AttachPolicy", &[("PolicyId", id), ("TargetId", member)]);
@@ -133,7 +137,7 @@ async fn add_member_account(
 async fn add_conflict(layout: &Layout, client: &Client, sides: &[Call; 2]) -> Result<(), DevError> {
     let mut writers = layout.places().iter().filter(|place| place.role == Role::Writer);
     let Some(second) = writers.nth(1) else { return Ok(()) };
-    operator::wait_for_everyone(layout).await?;
+    cluster_calls::wait_for_everyone(layout).await?;
     cut(layout, [layout.home(second)?.node].into()).await?;
     let other = Client { address: layout.address(second, 0), ..client.clone() };
     client.send(Service::Iam, &sides[0]).await?;
@@ -141,13 +145,13 @@ async fn add_conflict(layout: &Layout, client: &Client, sides: &[Call; 2]) -> Re
     cut(layout, BTreeSet::new()).await?;
     let everywhere = Client { address: format!("{}/~all", other.address), ..other };
     everywhere.send(Service::Iam, &call("GetAccountSummary", &[])).await?;
-    operator::wait_for_everyone(layout).await
+    cluster_calls::wait_for_everyone(layout).await
 }
 
 async fn cut(layout: &Layout, cut: BTreeSet<u32>) -> Result<(), DevError> {
     let order = Order::Apply(Faults { cut, ..Faults::default() });
     for place @ Place { number, .. } in layout.places() {
-        let done = switch::ask::<()>(&layout.node_dir(place), &order).await.map_err(failed)?;
+        let done = orders::ask::<()>(&layout.node_dir(place), &order).await.map_err(failed)?;
         done.ok_or_else(|| failed(format!("node {number} has stopped")))?;
     }
     Ok(())

@@ -8,9 +8,9 @@
 
 mod answer;
 mod call;
+mod entities;
 mod history;
 mod judge;
-mod named;
 mod polls;
 mod remedy;
 mod report;
@@ -25,6 +25,14 @@ use std::{
 use bytes::Bytes;
 use crdt::VersionVector;
 use http::response::Parts;
+use server::{
+    api::aws::TOKEN,
+    commands::dev_support::{
+        REQUEST_ID,
+        orders::{NodeState, Order, Vector},
+    },
+    runtime::shutdown::{self, Stopper},
+};
 use tokio::{
     sync::{Mutex, mpsc, oneshot},
     task::JoinSet,
@@ -37,15 +45,7 @@ pub(super) use self::{
     report::Report,
 };
 use self::{history::Collector, judge::Judge};
-use super::{
-    Place,
-    nodes::Nodes,
-    switch::{NodeState, Order, Vector},
-};
-use crate::{
-    api::aws::{REQUEST_ID, TOKEN},
-    runtime::shutdown::{self, Stopper},
-};
+use super::{Place, nodes::Nodes};
 
 /// The calls that may wait for their comparison. Further calls wait at the endpoint.
 const JOBS_MAX: usize = 1024;

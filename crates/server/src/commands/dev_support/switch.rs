@@ -1,27 +1,28 @@
-//! The orders that `writ dev` gives to a node.
+//! Carries out the orders of `writ dev` at a node.
 //!
 //! **Invariants.** A node listens only if `writ dev` started it. Its faults are in force before it
 //! opens a stream. It keeps them in memory only.
 
-use std::{collections::BTreeSet, io, path::Path, sync::Arc, time::Duration};
+use std::{collections::BTreeSet, io, sync::Arc};
 
 use aws_api::{
     ApiError, Call,
     sigv4::{API_SERVICES, SignedHead},
 };
-use crdt::{Dot, NodeId, VersionVector};
+use crdt::NodeId;
 use identity::ValidCaller;
 use node::{Node, Scope};
 use rpc::{node_tls::Peers, tls::node_name};
 use rustix::process::{Signal, set_parent_process_death_signal};
-use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use store::StoreHandle;
 use tokio::sync::mpsc;
 use wire::{Message as _, v1};
 
 use super::{
+    orders::{
+        ClusterOrder, EXCHANGE_WITHIN, NodeState, Order, REACH_WITHIN, Settings, VARIABLE, Vector,
+    },
     socket::{self, Reply, reply},
-    supervisor,
 };
 use crate::{
     api::{
@@ -37,76 +38,6 @@ use crate::{
     runtime::{clock, shutdown::Stop},
     service::call::with_ctx,
 };
-
-/// The environment variable in which `writ dev` gives a node its [`Settings`], as JSON.
-pub(in crate::commands) const VARIABLE: &str = "WRIT_DEV_SWITCH";
-const EXCHANGE_WITHIN: Duration = Duration::from_secs(10);
-const REACH_WITHIN: Duration = Duration::from_secs(60);
-
-#[derive(Deserialize, Serialize)]
-pub(super) struct Settings {
-    pub(super) faults: Faults,
-    pub(super) dies_with_parent: bool,
-}
-
-#[derive(Deserialize, Serialize)]
-pub(super) enum Order {
-    /// Every node gets it, because each controls only the links that it dials.
-    Apply(Faults),
-    /// Ends the lag of these transactions.
-    Expedite(Vector),
-    /// Also waits until they are visible.
-    Reach(Vector),
-    /// Lets an endless lag run out for the transactions so far.
-    StartTiming,
-    /// Waits until Raft has brought this account.
-    AwaitAccount(u64),
-    /// Waits until a static replica has ended the lease with which it joined.
-    AwaitStatic,
-    /// Returns the node's [`Vector`].
-    Position,
-    /// Returns a [`NodeState`].
-    State,
-    /// Returns the next durable records of the log.
-    Log { from_lsn: u64 },
-    /// Returns the error code that an encoded AWS call would get, without making the call.
-    Try(Vec<u8>),
-}
-
-#[derive(Deserialize, Serialize)]
-pub(super) struct NodeState {
-    pub(super) vector: Vector,
-    /// The encoded control state.
-    pub(super) control: Vec<u8>,
-    /// The transactions for which a client has waited, and those whose lag has run out.
-    pub(super) passed: Option<[Vector; 2]>,
-}
-
-/// A version vector in an order or a reply.
-#[derive(Clone, Deserialize, Serialize)]
-pub(super) struct Vector(Vec<(u32, u64)>);
-
-impl From<&VersionVector> for Vector {
-    fn from(vector: &VersionVector) -> Self {
-        Self(vector.iter().map(|dot| (dot.actor.0, dot.counter)).collect())
-    }
-}
-
-impl From<Vector> for VersionVector {
-    fn from(Vector(dots): Vector) -> Self {
-        dots.into_iter().map(|(node, seq)| Dot::new(NodeId(node), seq)).collect()
-    }
-}
-
-/// Sends an order to the node in `node_dir`. Returns `None` if the node does not listen.
-pub(super) async fn ask<T: DeserializeOwned>(
-    node_dir: &Path,
-    order: &Order,
-) -> io::Result<Option<T>> {
-    let waits = matches!(order, Order::Reach(_) | Order::AwaitStatic);
-    let wait = if waits { REACH_WITHIN } else { Duration::ZERO };
-    socket::ask(node_dir, order, wait + EXCHANGE_WITHIN).await
-}
 
 /// Returns true if `writ dev run` started this process.
 pub(in crate::commands) fn is_temporary() -> bool {
@@ -218,9 +149,9 @@ async fn announce_waits(cluster: &Cluster, mut waits: mpsc::Receiver<Need>) {
         let order = match need {
             Need::Delivery(scope, token) => {
                 let ids = cluster.core.peek(|node| needed(node, scope)).unwrap_or_default();
-                supervisor::Order::Expedite(ids, Vector::from(&token))
+                ClusterOrder::Expedite(ids, Vector::from(&token))
             }
-            Need::Timing => supervisor::Order::StartTiming,
+            Need::Timing => ClusterOrder::StartTiming,
         };
         if let Err(error) = socket::ask::<()>(directory, &order, EXCHANGE_WITHIN).await {
             tracing::warn!(%error, "a wait lasts for the whole lag");

@@ -4,16 +4,14 @@ use std::{collections::BTreeMap, sync::Arc, time::Instant};
 
 use crdt::{NodeId, VersionVector, covers, dominates};
 use identity::Identity;
+use server::{
+    commands::dev_support::{Failure, orders::Order},
+    config::Role,
+};
 use tokio::sync::Mutex;
 use wire::transaction::{self, Transaction};
 
-use crate::{
-    commands::{
-        dev::{nodes::Nodes, switch::Order},
-        serve::copy::Failure,
-    },
-    config::Role,
-};
+use crate::nodes::Nodes;
 
 /// Reads the writers' logs through their sockets, which a cut does not close.
 pub(super) struct Collector {

@@ -7,15 +7,13 @@ use std::collections::BTreeSet;
 use crdt::{VersionVector, advance};
 use futures_util::future::join_all;
 use serde::de::DeserializeOwned;
+use server::commands::dev_support::{
+    Faults,
+    orders::{self, Order, Vector},
+};
 use tokio::sync::watch;
 
-use super::{
-    Place, child,
-    layout::Layout,
-    partition::Error,
-    switch::{self, Order, Vector},
-};
-use crate::engine::gate::Faults;
+use super::{Place, child, control::Error, layout::Layout};
 
 pub(super) struct Nodes {
     pub(super) layout: Layout,
@@ -86,7 +84,7 @@ impl Nodes {
         tokio::select! {
             biased;
             _ = state.wait_for(|state| state.paused.contains(&place.number)) => Ok(None),
-            reply = switch::ask(&directory, order) => {
+            reply = orders::ask(&directory, order) => {
                 reply.map_err(|error| Error::Unconfirmed(place.number, error))
             }
         }
