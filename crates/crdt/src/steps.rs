@@ -1,28 +1,28 @@
-//! Counts the items that this thread visits in collections without a bound on their size.
+//! Reports the items that a call visits in collections without a bound on their size.
 //!
-//! Tests compare two readings, to show that a call's work does not grow during an outage.
+//! Tests count them, to show that a call's work does not grow during an outage.
 //!
-//! **Invariants.** No result of the product depends on the count.
+//! **Invariants.** The product has no observer, and no result depends on one.
 
-use std::cell::Cell;
+use std::sync::OnceLock;
 
-thread_local! {
-    static STEPS: Cell<usize> = const { Cell::new(0) };
+static OBSERVER: OnceLock<fn(usize)> = OnceLock::new();
+
+/// Sets the function that gets each report. Only a process's first call counts.
+pub fn observe(observer: fn(usize)) {
+    OBSERVER.get_or_init(|| observer);
 }
 
-/// Counts so many visited or moved items.
+/// Reports so many visited or moved items.
 #[inline]
 pub fn add(steps: usize) {
-    STEPS.set(STEPS.get().wrapping_add(steps));
+    if let Some(observer) = OBSERVER.get() {
+        observer(steps);
+    }
 }
 
-/// Counts one item. It fits `Iterator::inspect`.
+/// Reports one item. It fits `Iterator::inspect`.
 #[inline]
 pub fn visit<T>(_: &T) {
     add(1);
-}
-
-/// Returns this thread's count.
-pub fn total() -> usize {
-    STEPS.get()
 }

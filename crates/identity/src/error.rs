@@ -5,20 +5,20 @@
 //!
 //! **Must not know:** XML, status codes.
 
-mod quota;
 mod self_service;
 
 use thiserror::Error as ThisError;
 
-pub use self::{quota::Quota, self_service::SelfServiceFault};
+pub use self::self_service::SelfServiceFault;
 use crate::{
+    Quota,
     credentials::{instance::InstanceRefusal, password_policy::PasswordRule},
     iam::{
         account_property::PropertyFault, role_template::TemplateRefusal,
         service_catalog::CatalogFault, service_linked_role::LinkedRoleFault, timed::GrantFault,
     },
-    merge::conflict::ConflictId,
     organizations::organization::OrganizationRefusal,
+    state::{conflict::ConflictId, quota},
     sts::{
         delegation::DelegationFault, outbound_federation::OutboundRefusal,
         saml_assertion::AssertionRefusal, second_factor::MfaRefusal, web_identity::TokenRefusal,
@@ -490,5 +490,40 @@ impl From<policy::ParseError> for Error {
     fn from(error: policy::ParseError) -> Self {
         let position = error.position();
         Self::MalformedPolicyDocument { detail: error.detail(), problem: error.problem, position }
+    }
+}
+
+impl Error {
+    /// Returns true if the error says that the call's item or entity is absent.
+    pub fn is_not_found(&self) -> bool {
+        use OrganizationRefusal::{NoPolicy, NotAttached};
+        matches!(
+            self,
+            Self::NoSuchEntity { .. }
+                | Self::Organization(NoPolicy | NotAttached)
+                | Self::Grant(GrantFault::NoSuchGrant)
+                | Self::SelfService(SelfServiceFault::NoSuchRequest)
+                | Self::Outbound(OutboundRefusal::Disabled { .. })
+        )
+    }
+
+    /// Returns true if the error says that the state already has the item that the call adds.
+    pub fn is_already_there(&self) -> bool {
+        use OrganizationRefusal::{Attached, DuplicatePolicy};
+
+        use crate::KeyRefusal::{DuplicateCertificate, DuplicateSshPublicKey};
+        matches!(
+            self,
+            Self::EntityAlreadyExists { .. }
+                | Self::Organization(Attached | DuplicatePolicy)
+                | Self::Key(DuplicateCertificate | DuplicateSshPublicKey)
+                | Self::Outbound(OutboundRefusal::Enabled { .. })
+        )
+    }
+}
+
+impl From<quota::Exceeded> for Error {
+    fn from(quota::Exceeded(quota): quota::Exceeded) -> Self {
+        Self::LimitExceeded { quota, max: quota.max() }
     }
 }

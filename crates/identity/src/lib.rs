@@ -10,18 +10,21 @@
 //!
 //! **Must not know:** how transactions travel between nodes, or AWS's wire format and error texts.
 //!
-//! Start reading at [`execute`], then `iam/user.rs`.
+//! ARCHITECTURE.md draws the floors of modules. Start reading at [`execute`], then `iam/user.rs`.
 #![deny(clippy::indexing_slicing, clippy::string_slice)]
 
 pub mod analysis;
 mod authority;
 pub mod authz;
+mod call;
 mod command;
 pub mod console;
 pub mod credentials;
 pub mod directory;
+mod earlier_levels;
 mod encoding;
 mod error;
+mod facts;
 pub mod feed;
 pub mod iam;
 pub mod import;
@@ -29,11 +32,19 @@ pub mod merge;
 pub mod organizations;
 mod page;
 mod platform;
+pub mod provisioning;
 pub mod quotas;
+mod reader;
+mod recycle_bin;
+mod replicated;
 pub mod reports;
+pub mod resolution;
+#[doc(hidden)]
+pub mod starts;
 mod state;
 pub mod sts;
 pub mod undelete;
+pub mod usage;
 mod uuid;
 
 pub use authority::{Admission, Authority, Issue};
@@ -49,35 +60,45 @@ pub use authz::principal::{
 };
 pub use authz::profile::Profile;
 pub use authz::profile_cache::ProfileCache;
-pub use command::{Command, ControlChange, Outcome, Query, Reply, execute, query};
 #[doc(hidden)]
-pub use command::{QUERIES, rules::CommandRules, table::COMMANDS};
+pub use call::query::QUERIES;
+#[doc(hidden)]
+pub use call::rules::CommandRules;
+pub use call::{
+    outcome::{ControlChange, Outcome},
+    query::{Query, Reply, query},
+};
+pub use command::first_key::{can_confirm_root_key, is_unclaimed, issue_first_root_key};
+pub use command::missed_removal::missed_removal;
+pub use command::table::{ACTIONS, COMMANDS};
+pub use command::{Command, execute};
 pub use credentials::access_key::{NewAccessKey, is_untouched};
 pub use credentials::credential::{
     FoundKey, KeyRing, SessionError, authenticate_key, find_key, open_claims, open_session,
     session_caller,
 };
-pub use credentials::first_key::{can_confirm_root_key, is_unclaimed, issue_first_root_key};
 pub use credentials::password::Password;
 pub use credentials::valid_caller::ValidCaller;
 pub use error::{
-    Denial, EntityType, Error, KeyRefusal, Obstacle, Quota, SelfServiceFault, SimulationFault,
+    Denial, EntityType, Error, KeyRefusal, Obstacle, SelfServiceFault, SimulationFault,
 };
-pub use merge::conflict::{Conflict, ConflictEvent, ConflictId, ConflictKind};
 #[doc(hidden)]
 pub use merge::doubt::observe;
 pub use merge::doubt::{UnstableSnapshot, UnstableSnapshotError};
-pub use merge::missed::missed_removal;
+pub use merge::inbox::ConflictEvent;
 pub use merge::name_claims::{ClaimScope, LostName, NameProposal, NameVerdict, NamesOf};
-pub use merge::names::{Claim, Decision, NAME_BYTES_MAX, NAME_CLAIMS_MAX, NameKey, Names};
+pub use merge::view::Merged;
 pub use organizations::organization::{Organization, OrganizationRefusal};
 pub use page::{Listing, Page};
-pub use state::Identity;
+pub use reader::Reader;
+pub use reader::entities::{EntityName, ListByPath, PathPrefix, PolicyOwner, Rename};
+pub use replicated::Identity;
+pub use resolution::Conflict;
 pub use state::changes::ChangePosition;
-pub use state::entity::{EntityName, ListByPath, PathPrefix, PolicyOwner, Rename};
+pub use state::conflict::{ConflictId, ConflictKind};
 pub use state::field::{FEATURE_LEVEL, Features};
+pub use state::names::{Claim, Decision, NAME_BYTES_MAX, NAME_CLAIMS_MAX, NameKey, Names};
+pub use state::quota::Quota;
 pub use state::read::Read;
-#[doc(hidden)]
-pub use state::starts;
 pub use sts::delegation::DelegationFault;
 pub use sts::second_factor::{MfaRefusal, SecondFactor, WithCode};

@@ -7,38 +7,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::{Error, Identity, Quota};
-
-/// The quotas that can be set, by AWS's names. The API's shapes, tokens and reports fix the others.
-const SETTABLE: [(&str, Quota); 27] = [
-    ("UsersPerAccount", Quota::UsersPerAccount),
-    ("GroupsPerAccount", Quota::GroupsPerAccount),
-    ("RolesPerAccount", Quota::RolesPerAccount),
-    ("InstanceProfilesPerAccount", Quota::InstanceProfilesPerAccount),
-    ("InstancesPerAccount", Quota::InstancesPerAccount),
-    ("PoliciesPerAccount", Quota::PoliciesPerAccount),
-    ("ServerCertificatesPerAccount", Quota::ServerCertificatesPerAccount),
-    ("OpenIdConnectProvidersPerAccount", Quota::OidcProvidersPerAccount),
-    ("SAMLProvidersPerAccount", Quota::SamlProvidersPerAccount),
-    ("VirtualMFADevicesPerAccount", Quota::MfaDevicesPerAccount),
-    ("GroupsPerUser", Quota::GroupsPerUser),
-    ("PoliciesPerUser", Quota::PoliciesPerUser),
-    ("PoliciesPerGroup", Quota::PoliciesPerGroup),
-    ("PoliciesPerRole", Quota::PoliciesPerRole),
-    ("ACLSizePerRole", Quota::TrustPolicySize),
-    ("PolicySize", Quota::PolicySize),
-    ("UserPolicySize", Quota::UserInlineSize),
-    ("GroupPolicySize", Quota::GroupInlineSize),
-    ("RolePolicySize", Quota::RoleInlineSize),
-    ("VersionsPerPolicy", Quota::VersionsPerPolicy),
-    ("SSHPublicKeysPerUser", Quota::SshPublicKeysPerUser),
-    ("ServiceSpecificCredentialsPerUser", Quota::ServiceCredentialsPerUser),
-    ("ClientIdsPerOpenIdConnectProvider", Quota::ClientIdsPerOidcProvider),
-    ("ServiceControlPolicies", Quota::GuardRails),
-    ("ServiceControlPoliciesPerTarget", Quota::GuardRailsPerTarget),
-    ("ServiceControlPolicySize", Quota::GuardRailSize),
-    ("DelegationRequestsPerAccount", Quota::DelegationRequestsPerAccount),
-];
+use crate::{Error, Quota, Reader, state::quota::SETTABLE};
 
 /// The defaults for `writ import`. AWS raises these quotas on request, so real accounts exceed
 /// their usual values.
@@ -101,14 +70,7 @@ impl Quotas {
     }
 }
 
-impl Quota {
-    /// Returns the name in the `quotas` setting, which is empty for a fixed limit.
-    pub(crate) fn setting(self) -> &'static str {
-        SETTABLE.into_iter().find(|(_, quota)| *quota == self).map_or("", |(name, _)| name)
-    }
-}
-
-impl Identity {
+impl dyn Reader + '_ {
     /// Refuses a count over a quota that can be set.
     pub(crate) fn allow(&self, quota: Quota, count: usize) -> Result<(), Error> {
         let max = self.quotas().max(quota);

@@ -59,8 +59,7 @@ fn faults(path: &str, text: &str) -> Vec<String> {
     let Some(rank) = ORDER.iter().position(|name| *name == folder) else {
         return vec!["is in no folder of the import order".to_owned()];
     };
-    let lines = text.lines().filter(|line| !line.trim_start().starts_with("//"));
-    let code = lines.collect::<Vec<_>>().join("\n");
+    let code = without_comments(text);
     let depth = path.trim_end_matches("/mod.rs").split('/').count();
     // In an inline module the same number of `super`s ends below the root, so only folders count.
     let relative = names_after(&code, &"super::".repeat(depth));
@@ -95,8 +94,13 @@ fn api_faults(path: &str, code: &str, depth: usize) -> Vec<String> {
     faults
 }
 
+pub(crate) fn without_comments(text: &str) -> String {
+    let lines = text.lines().filter(|line| !line.trim_start().starts_with("//"));
+    lines.collect::<Vec<_>>().join("\n")
+}
+
 /// Returns the first segment of each path that follows `prefix`, inside braces too.
-fn names_after<'code>(code: &'code str, prefix: &str) -> Vec<&'code str> {
+pub(crate) fn names_after<'code>(code: &'code str, prefix: &str) -> Vec<&'code str> {
     let mut starts = Vec::new();
     for rest in code.split(prefix).skip(1) {
         starts.push(rest);

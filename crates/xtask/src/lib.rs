@@ -10,6 +10,7 @@
 
 pub mod edges;
 pub mod files;
+pub mod floors;
 pub mod folders;
 mod links;
 pub mod lints;
@@ -37,6 +38,7 @@ pub fn tidy(workspace: &Workspace) -> Result<Vec<String>, Error> {
     findings.extend(unused::check(workspace)?);
     findings.extend(files::check(workspace)?);
     findings.extend(folders::check(workspace)?);
+    findings.extend(floors::check(workspace)?);
     findings.extend(lints::check(workspace)?);
     findings.extend(words::check(workspace)?);
     findings.extend(nouns::check(workspace)?);

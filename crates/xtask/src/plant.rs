@@ -102,20 +102,24 @@ const BUGS: &[Bug] = &[
         name: "doubts-too-much",
         scenario: "ordinary-work",
         checker: "work",
-        edits: &[("crates/identity/src/merge/record/seal.rs", "key.len() > KEY_BYTES_MAX", "true")],
+        edits: &[("crates/identity/src/merge/seal.rs", "key.len() > KEY_BYTES_MAX", "true")],
     },
     Bug {
         name: "missed-removal-lost",
         scenario: "removals",
         checker: "removals",
-        edits: &[("crates/identity/src/merge/missed.rs", "error.is_not_found()", "false")],
+        edits: &[(
+            "crates/identity/src/command/missed_removal.rs",
+            "error.is_not_found()",
+            "false",
+        )],
     },
     Bug {
         name: "rejection-undoes-deletion",
         scenario: "decisions",
         checker: "decisions",
         edits: &[(
-            "crates/identity/src/merge/conflict/cause/reject.rs",
+            "crates/identity/src/resolution/cause/reject.rs",
             "agreed(sound(identity, key))?.flatten()",
             "{ let it = agreed(sound(identity, key))?.flatten(); if true { return Ok(it) } it }",
         )],
@@ -165,8 +169,8 @@ const BUGS: &[Bug] = &[
         checker: "revocation",
         edits: &[(
             "crates/identity/src/credentials/credential.rs",
-            "record.must().is_some() && active && can_act",
-            "record.must().is_some() && can_act",
+            "is_certain && active && can_act",
+            "is_certain && can_act",
         )],
     },
     Bug {

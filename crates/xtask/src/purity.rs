@@ -1,5 +1,5 @@
-//! What the pure crates reach through their dependencies: nothing that opens, waits, reads a clock
-//! or draws a random byte.
+//! Checks that the pure crates have no `thread_local!`, and reach no dependency that opens, waits,
+//! reads a clock or draws a random byte.
 //!
 //! **Invariants.** Judged is the graph that a crate alone is built with (`cargo tree -p`): features
 //! that only the shell turns on do not count, and those a pure crate turns on do.
@@ -44,10 +44,10 @@ const IMPURE: &[(&str, Impure, &str)] = &[
     ("jiff", Impure::With("std"), "reads a clock"),
 ];
 
-/// Examines what each pure crate links.
+/// Examines the source and the dependencies of each pure crate.
 ///
 /// # Errors
-/// When Cargo cannot resolve the workspace.
+/// When Cargo cannot resolve the workspace, or a file cannot be read.
 pub fn check(workspace: &Workspace) -> Result<Vec<String>, Error> {
     let mut findings = Vec::new();
     for name in PURE {
@@ -64,8 +64,18 @@ pub fn check(workspace: &Workspace) -> Result<Vec<String>, Error> {
             "{p}|{f}",
         ])?;
         findings.extend(impurities(name, &tree));
+        for path in workspace.rust_files(&format!("crates/{name}/src"))? {
+            if workspace.text(&path)?.is_some_and(|text| has_thread_state(&text)) {
+                findings
+                    .push(format!("{path}: has a `thread_local!`; pass the value as an argument"));
+            }
+        }
     }
     Ok(findings)
+}
+
+fn has_thread_state(text: &str) -> bool {
+    crate::folders::without_comments(text).contains("thread_local")
 }
 
 /// Finds the impure packages in lines such as `tokio v1.50.0|net,time (*)`.
@@ -123,6 +133,12 @@ mod tests {
     #[test]
     fn a_name_that_only_begins_like_an_impure_one_passes() {
         check_tree("rand_core v0.6.4|\ntokio-util v0.7.0|\nserde v1.0.0|default,std", expect![""]);
+    }
+
+    #[test]
+    fn state_of_a_thread_is_found_in_code_but_not_in_a_comment() {
+        assert!(has_thread_state("std::thread_local! { static CURRENT: u8 = 0; }"));
+        assert!(!has_thread_state("// No `thread_local!`."));
     }
 
     #[test]

@@ -13,7 +13,7 @@ use identity::{
         CreateRole, DeleteRole, GetRole, MaxSessionDuration, Role, UpdateAssumeRolePolicy,
         UpdateRole, UpdateRoleDescription,
     },
-    reports::service_access::LastUse,
+    usage::service_access::LastUse,
 };
 
 use crate::{

@@ -8,7 +8,7 @@
 use base64::{Engine, engine::general_purpose::STANDARD};
 use identity::{
     Query,
-    reports::credential_report::{CredentialReport, Generate, Generated, Get, Report},
+    usage::credential_report::{CredentialReport, Generate, Generated, Get, Report},
 };
 
 use crate::{

@@ -7,7 +7,7 @@
 
 use identity::{
     Query,
-    reports::key_use::{GetKeyLastUsed, LastUsed},
+    usage::key_use::{GetKeyLastUsed, LastUsed},
 };
 
 use crate::{
@@ -41,7 +41,7 @@ pub(crate) fn write(xml: &mut Xml, LastUsed { user, used }: &LastUsed) {
 #[cfg(test)]
 mod tests {
     use expect_test::expect_file;
-    use identity::{Reply, reports::key_use::KeyUse};
+    use identity::{Reply, usage::key_use::KeyUse};
     use model::Timestamp;
 
     use super::*;

@@ -8,7 +8,7 @@
 
 use identity::{
     Listing, Query,
-    reports::last_accessed::{
+    usage::last_accessed::{
         AccessedService, AccessingEntity, Generate, GetDetails, GetEntities, GrantingPolicies,
         GrantingPolicy, Granularity, LastAccess, ListGranting, Report,
     },
@@ -210,7 +210,7 @@ pub(crate) fn write_granting(xml: &mut Xml, all: &Listing<GrantingPolicies>) {
 #[cfg(test)]
 mod tests {
     use expect_test::expect_file;
-    use identity::{Reply, reports::service_access::LastUse};
+    use identity::{Reply, usage::service_access::LastUse};
     use model::Timestamp;
 
     use super::*;

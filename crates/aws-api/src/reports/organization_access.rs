@@ -7,7 +7,7 @@
 
 use identity::{
     Query,
-    reports::organization_access::{AccountsAccess, AccountsReport, Generate, Get, SortKey},
+    usage::organization_access::{AccountsAccess, AccountsReport, Generate, Get, SortKey},
 };
 use model::Constraint;
 
@@ -122,7 +122,7 @@ pub(crate) fn write(xml: &mut Xml, report: &AccountsReport) {
 #[cfg(test)]
 mod tests {
     use expect_test::expect_file;
-    use identity::{Listing, Reply, reports::service_access::LastUse};
+    use identity::{Listing, Reply, usage::service_access::LastUse};
     use model::Timestamp;
 
     use super::*;

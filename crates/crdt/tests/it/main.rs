@@ -6,3 +6,4 @@ mod laws;
 mod past;
 mod random;
 mod repair;
+mod steps;

@@ -6,7 +6,6 @@ use std::{cell::Cell, collections::BTreeSet, sync::Arc};
 
 use crdt::{
     Dot, Doubter, NodeId, Past, Sibling, State, Transaction, VersionVector, Write, advance, covers,
-    steps,
 };
 
 const KEY: &[u8] = b"k";
@@ -287,11 +286,11 @@ fn late_writes_to_a_doubted_slot_take_no_more_steps_than_early_ones() {
     let mut taken = Vec::new();
     for seq in 1..=200 {
         let (dot, deps) = (Dot::new(NodeId(1), seq), replica.state.vector().clone());
-        let before = steps::total();
+        let before = crate::steps::total();
         replica.apply(&write(dot, deps.clone(), seq as u8));
         replica.view();
         assert!(replica.past.seen(KEY, replica.state.get(KEY), &deps).count() <= 2);
-        taken.push(steps::total() - before);
+        taken.push(crate::steps::total() - before);
         if seq == 3 {
             replica.hear();
             replica.past.doubt(KEY, &dot, &doubter());

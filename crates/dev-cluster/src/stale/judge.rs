@@ -7,7 +7,7 @@
 use std::{collections::BTreeMap, sync::Arc, time::Instant};
 
 use crdt::{VersionVector, advance, covers, dominates};
-use identity::{Identity, merge::conflict::Change, reports::user_identity::account_of_key};
+use identity::{Identity, reports::user_identity::account_of_key, resolution::Change};
 use model::{AccountId, Credential, Key, UniqueId};
 use node::{ControlState, Tokens};
 use server::{

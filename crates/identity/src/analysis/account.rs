@@ -10,11 +10,9 @@ use super::{
     subject::{Subject, fix_resource_keys, scope},
 };
 use crate::{
-    Identity, PRINCIPALS_PER_PAGE_MAX,
-    authz::ways_in::Opening,
-    credentials::login_profile::implied_permission,
-    iam::policy::aws::AwsPolicy,
-    state::{Draft, entity::Entity},
+    Identity, PRINCIPALS_PER_PAGE_MAX, Reader, authz::ways_in::Opening,
+    credentials::login_profile::implied_permission, iam::policy::aws::AwsPolicy, replicated::Draft,
+    state::entity::Entity,
 };
 
 /// The most users, roles, groups and policies that one copy holds.
@@ -134,7 +132,7 @@ impl Account {
 
 /// Returns the principal of each rule for visitors, with the rule's services.
 pub(super) fn visitors(
-    identity: &Identity,
+    identity: &dyn Reader,
     asked @ (_, now): (AccountId, Timestamp),
     openings: &[Opening],
 ) -> Vec<(Subject, Vec<String>)> {

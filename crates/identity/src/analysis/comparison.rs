@@ -24,17 +24,17 @@ use super::{
     subject::{Subject, TAGS, caller, documents, fix_resource_keys},
 };
 use crate::{
-    Identity,
+    Reader,
     authz::{
         effective::{insert_groups, layers_with},
         privileged,
     },
     iam::boundary,
-    reports::service_access,
     state::{
         entity::Entity,
         field::{NAME, TRUST_POLICY},
     },
+    usage::service_access,
 };
 
 /// The longest role session, and an hour for clocks.
@@ -75,7 +75,7 @@ type Known<'a> = BTreeMap<(Vec<(Timestamp, [Shape<'a>; 2])>, String), Arc<Effect
 
 impl Compared {
     pub(super) fn read(
-        states @ [before, after]: [&Identity; 2],
+        states @ [before, after]: [&dyn Reader; 2],
         entity: Entity,
         now: Timestamp,
     ) -> Option<Self> {
@@ -83,7 +83,7 @@ impl Compared {
         // A principal that cannot act on either side counts as if it could.
         let is_dormant = states.iter().all(|it| !it.can_authenticate(entity));
         let counts =
-            |it: &Identity| it.may_exist(entity) && (is_dormant || it.can_authenticate(entity));
+            |it: &dyn Reader| it.may_exist(entity) && (is_dormant || it.can_authenticate(entity));
         let phases = Phases::read(now, states, &|identity, grants| match counts(identity) {
             true => layers_with(identity, &caller, grants),
             // No resource policy passes an empty layer of service control policies.
@@ -370,7 +370,7 @@ fn calls_on(entity: &Relabeled, pair: &[Requests; 2]) -> Vec<[Requests; 2]> {
         pair
     };
     if entity.keys.contains(privileged::KEY) {
-        return vec![with(Texts::Exactly(privileged::GUARDED.map(str::to_owned).into()), false)];
+        return vec![with(Texts::Exactly(crate::ACTIONS.guarded.clone()), false)];
     }
     let bounded = entity
         .keys

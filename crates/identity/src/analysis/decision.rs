@@ -16,11 +16,7 @@ use super::{
     impact::{Impact, changed},
     preview::{Effect, Effects, Preview, PrincipalEffect, STEPS_PER_PAGE_MAX},
 };
-use crate::{
-    Identity,
-    merge::conflict::cause::Plan,
-    state::{Draft, entity::Entity},
-};
+use crate::{Identity, Reader, replicated::Draft, resolution::cause::Plan, state::entity::Entity};
 
 /// The most principals that one preview compares.
 const COMPARED_MAX: usize = 200;
@@ -67,7 +63,7 @@ impl DecisionPreview {
                 next = impact.principals.first().map(UniqueId::to_string);
                 break;
             }
-            let states = [resolved(&mut draft, other), &after];
+            let states: [&dyn Reader; 2] = [resolved(&mut draft, other), &after];
             let effects = Preview::between(states, asked, &[], &impact).answer(analyzer, max);
             next = next.or(effects.next);
             for PrincipalEffect { principal, effect } in effects.principals {

@@ -7,17 +7,19 @@ use wire::v1;
 
 use crate::{
     Command, ConflictKind, EntityType, Error, Identity, NewVersion, Outcome, RequestContext,
+    call::writes::Writes,
     command::{
         build::{Change, parse},
         operands::Operand,
     },
     iam::{
-        policy::{self as managed, CreatePolicyVersion, PolicyArn, VersionOf},
+        policy as managed,
+        policy::{CreatePolicyVersion, PolicyArn, VersionOf},
         role::UpdateAssumeRolePolicy,
     },
-    merge::conflict::{self, Resolve},
+    replicated::Draft,
+    resolution::{self, Resolve},
     state::{
-        Draft, Writes,
         entity::{Entity, arn_word},
         field::{AWS_POLICY, DEFAULT_VERSION, POLICY_VERSION},
     },
@@ -62,25 +64,6 @@ pub(super) struct Script {
     commands: Vec<Command>,
     /// Writes that come from outside the draft, which has no conflict inbox.
     writes: Vec<Write>,
-}
-
-impl ConflictKind {
-    /// Returns true if the conflict is about the policies that apply to a principal, so that a
-    /// preview of a resolution shows the access that the conflict withholds.
-    pub fn has_preview(self) -> bool {
-        [
-            Self::InlinePolicy,
-            Self::Attachment,
-            Self::Membership,
-            Self::Boundary,
-            Self::TrustPolicy,
-            Self::PolicyVersion,
-            Self::DefaultVersion,
-            Self::AwsPolicy,
-            Self::Tag,
-        ]
-        .contains(&self)
-    }
 }
 
 impl Owner {
@@ -151,7 +134,7 @@ impl Script {
         asked @ (account, now): (AccountId, Timestamp),
         resolve: &Resolve,
     ) -> Result<Self, Error> {
-        conflict::outcome(identity, account, resolve)?
+        resolution::outcome(identity, account, resolve)?
             .filter(|(key, _)| ConflictKind::of(key.field.tag).has_preview())
             .ok_or(Error::NoSuchConflict { id: resolve.id })?;
         let (draft, command) = (Draft::of(identity, asked), Command::ResolveConflict(*resolve));

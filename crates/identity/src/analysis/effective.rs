@@ -19,7 +19,7 @@ use super::{
     subject::{Subject, scope},
 };
 use crate::{
-    Accounts, EntityType, Error, Identity,
+    Accounts, EntityType, Error, Reader,
     authz::{access::sample_context, check::resolve, ways_in::Opening},
     state::entity::Entity,
 };
@@ -56,7 +56,7 @@ pub enum Share {
 impl EffectiveAccess {
     /// Returns `None` unless the id names a user or role of the account.
     pub fn read(
-        identity: &Identity,
+        identity: &dyn Reader,
         (account, now): (AccountId, Timestamp),
         id: UniqueId,
     ) -> Option<Self> {
@@ -76,7 +76,7 @@ impl EffectiveAccess {
     /// # Errors
     /// [`Error::NoSuchEntity`] unless the text names the account's root user, or a user or role.
     pub fn named(
-        identity: &Identity,
+        identity: &dyn Reader,
         accounts: &Accounts,
         (account, now): (AccountId, Timestamp),
         principal: &str,
@@ -98,7 +98,7 @@ impl EffectiveAccess {
 
     /// Returns the access of visitors, for each rule.
     pub fn of_visitors(
-        identity: &Identity,
+        identity: &dyn Reader,
         asked: (AccountId, Timestamp),
         openings: &[Opening],
         given: &[(String, Vec<String>)],

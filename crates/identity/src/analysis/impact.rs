@@ -7,7 +7,7 @@ use policy::{Context, Document, Statement, analysis::matcher};
 
 use super::subject::{TAGS, resource_keys};
 use crate::{
-    Identity, NameKey, Page,
+    NameKey, Page, Reader,
     authz::{access::all_principals, authorize::Extra},
     iam::policy::aws::AwsPolicy,
     organizations::scp,
@@ -47,7 +47,7 @@ pub(super) fn changed<'a>(
 }
 
 /// Returns the entities that are in conflict over a name which these keys give up.
-pub(super) fn rivals(original: &Identity, account: AccountId, keys: &[Key]) -> Vec<Entity> {
+pub(super) fn rivals(original: &dyn Reader, account: AccountId, keys: &[Key]) -> Vec<Entity> {
     let mut all = Vec::new();
     for key in keys.iter().filter(|key| field::rules(key.field.tag).identifies()) {
         let (own, Some(kind)) = (Entity { account, id: key.id }, key.id.kind()) else { continue };
@@ -62,8 +62,8 @@ pub(super) fn rivals(original: &Identity, account: AccountId, keys: &[Key]) -> V
 impl Impact {
     /// `original` has the whole account, and `states` at least the changed entities.
     pub(super) fn of(
-        original: &Identity,
-        states: [&Identity; 2],
+        original: &dyn Reader,
+        states: [&dyn Reader; 2],
         changed: &BTreeSet<Entity>,
     ) -> Self {
         let relabeled = Vec::from_iter(changed.iter().filter_map(|it| Relabeled::of(states, *it)));
@@ -82,7 +82,7 @@ impl Impact {
 
 /// Returns the users and roles that have a policy which passes a test.
 pub(super) fn readers(
-    identity: &Identity,
+    identity: &dyn Reader,
     account: AccountId,
     test: &dyn Fn(&Document) -> bool,
 ) -> BTreeSet<UniqueId> {
@@ -99,7 +99,7 @@ pub(super) fn readers(
 
 /// Returns the entities with a trust policy, or with another document, that passes a test.
 fn owners(
-    identity: &Identity,
+    identity: &dyn Reader,
     account: AccountId,
     is_trust: bool,
     test: &dyn Fn(&Document) -> bool,
@@ -115,7 +115,7 @@ fn owners(
 }
 
 impl Relabeled {
-    fn of(states: [&Identity; 2], entity: Entity) -> Option<Self> {
+    fn of(states: [&dyn Reader; 2], entity: Entity) -> Option<Self> {
         states.iter().all(|identity| identity.may_exist(entity)).then_some(())?;
         let sides = states.map(|it| (it.face(entity).arn, resource_keys(it, entity)));
         let [(_, old), (_, new)] = &sides;
@@ -156,7 +156,7 @@ impl Relabeled {
 }
 
 /// Returns the users and roles whose layers depend on an entity.
-fn concerned(identity: &Identity, Entity { account, id }: Entity) -> BTreeSet<UniqueId> {
+fn concerned(identity: &dyn Reader, Entity { account, id }: Entity) -> BTreeSet<UniqueId> {
     let sources = identity.index().sources(account, id);
     match id.kind() {
         Some(UniqueIdKind::User | UniqueIdKind::Role) => BTreeSet::from([id]),

@@ -25,7 +25,11 @@ pub(super) struct Phases {
 }
 
 impl Phases {
-    pub(super) fn read<S>(now: Timestamp, sides: [&S; 2], read: &Reader<'_, S>) -> Option<Self> {
+    pub(super) fn read<S: ?Sized>(
+        now: Timestamp,
+        sides: [&S; 2],
+        read: &Reader<'_, S>,
+    ) -> Option<Self> {
         let both =
             |grants: &mut Grants<'_>| Some([read(sides[0], grants)?, read(sides[1], grants)?]);
         let mut ends = BTreeSet::new();

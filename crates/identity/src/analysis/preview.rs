@@ -24,7 +24,7 @@ use super::{
     subject::{Subject, scope},
 };
 use crate::{
-    CHANGES_PER_PAGE_MAX, Error, Identity, Page,
+    CHANGES_PER_PAGE_MAX, Error, Identity, Page, Reader,
     authz::{
         access::some_of,
         effective::{PolicyRef, everything, group_layers_with},
@@ -202,7 +202,7 @@ impl Preview {
             draft.copy(identity, privileges.entities());
             before = script.run(&mut draft)?.0;
         }
-        let states = [&before, &draft.identity];
+        let states: [&dyn Reader; 2] = [&before, &draft.identity];
         let mut preview = Self { next, ..Self::between(states, asked, given, &impact) };
         for opening in openings {
             let read = |key| Redirect::read(states, asked, opening, key);
@@ -224,7 +224,7 @@ impl Preview {
 
     /// Reads the principals of an impact in the states before and after a change.
     pub(super) fn between(
-        states @ [before, after]: [&Identity; 2],
+        states @ [before, after]: [&dyn Reader; 2],
         asked @ (account, now): (AccountId, Timestamp),
         given: &[(String, Vec<String>)],
         Impact { principals, relabeled, trusting }: &Impact,
@@ -254,9 +254,10 @@ impl Preview {
         let (mut relabeled, mut readers, mut is_undecided) =
             (self.relabeled.clone(), Vec::new(), false);
         if let Some((privileges, states)) = self.privileges.as_deref() {
-            relabeled.extend(privileges.changes(states.each_ref()));
+            let states = states.each_ref().map(|it| it as &dyn Reader);
+            relabeled.extend(privileges.changes(states));
             let all = privileges.readers.iter().filter(|_| relabeled.len() > self.relabeled.len());
-            readers.extend(all.filter_map(|it| Compared::read(states.each_ref(), *it, *now)));
+            readers.extend(all.filter_map(|it| Compared::read(states, *it, *now)));
             is_undecided = privileges.is_undecided;
         }
         let own = own.as_ref().map(|(arn, own)| PrincipalEffect {
@@ -313,7 +314,7 @@ impl Effects {
 
 /// Returns the most that an account's service control policies let any principal do. The caller
 /// may read those, but not the account's own policies.
-fn ceiling(identity: &Identity, account: AccountId) -> Policies {
+fn ceiling(identity: &dyn Reader, account: AccountId) -> Policies {
     let mut levels = scp::levels(identity, Some(account)).into_iter().flatten();
     // An example hides the values in the layer of service control policies.
     let identity = levels.next().unwrap_or_else(|| vec![everything()]);
@@ -322,7 +323,7 @@ fn ceiling(identity: &Identity, account: AccountId) -> Policies {
 
 impl Own {
     fn read(
-        states @ [_, after]: [&Identity; 2],
+        states @ [_, after]: [&dyn Reader; 2],
         entity: Entity,
         now: Timestamp,
     ) -> Option<(Arn, Self)> {

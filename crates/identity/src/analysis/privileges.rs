@@ -10,7 +10,7 @@ use super::{
     subject::resource_keys,
 };
 use crate::{
-    Identity,
+    Reader,
     authz::privileged::{KEY, derived},
     state::entity::Entity,
 };
@@ -33,8 +33,8 @@ pub(super) struct Privileges {
 impl Privileges {
     /// `states` have the `principals`. Returns `None` if their change matters to no policy.
     pub(super) fn of(
-        original: &Identity,
-        states: [&Identity; 2],
+        original: &dyn Reader,
+        states: [&dyn Reader; 2],
         (account, principals): (AccountId, &BTreeSet<UniqueId>),
     ) -> Option<Self> {
         let own = |id| Entity { account, id };
@@ -59,7 +59,7 @@ impl Privileges {
     }
 
     /// `states` have the [`Self::entities`].
-    pub(super) fn changes(&self, states: [&Identity; 2]) -> impl Iterator<Item = Relabeled> {
+    pub(super) fn changes(&self, states: [&dyn Reader; 2]) -> impl Iterator<Item = Relabeled> {
         let users =
             self.users.iter().filter(move |user| states.iter().all(|it| it.may_exist(**user)));
         users.flat_map(move |&entity| {

@@ -21,7 +21,7 @@ use super::{
     subject::{Subject, documents},
 };
 use crate::{
-    Identity,
+    Reader,
     authz::{effective::layers_with, ways_in::Opening},
     directory::{UserKey, indexed, keys_of, released},
     state::entity::Entity,
@@ -55,15 +55,15 @@ pub(super) enum Name {
 
 /// Returns the names of the changed users, with the entities to copy for them.
 pub(super) fn names(
-    original: &Identity,
-    states: [&Identity; 2],
+    original: &dyn Reader,
+    states: [&dyn Reader; 2],
     changed: &BTreeSet<Entity>,
     ((account, now), openings): ((AccountId, Timestamp), &[&Opening]),
 ) -> (Vec<Name>, Vec<Entity>) {
     let (mut names, mut entities) = (Vec::new(), Vec::new());
     let users = changed.iter().filter(|it| it.id.kind() == Some(UniqueIdKind::User));
     for &user in users.filter(|_| !openings.is_empty()) {
-        for key in states.iter().flat_map(|it| keys_of(it, user)) {
+        for key in states.into_iter().flat_map(|it| keys_of(it, user)) {
             entities.extend(indexed(original, account, &key));
             let name = Name::Known(key);
             names.extend((!names.contains(&name)).then_some(name));
@@ -79,7 +79,7 @@ pub(super) fn names(
 impl Redirect {
     /// Returns `None` if the caller with this name keeps its principal.
     pub(super) fn read(
-        states: [&Identity; 2],
+        states: [&dyn Reader; 2],
         asked @ (_, now): (AccountId, Timestamp),
         opening: &Opening,
         name: &Name,
@@ -100,7 +100,7 @@ impl Redirect {
         let [old, new] = pair.each_ref().map(|(_, caller)| caller.as_ref()?.entity());
         (old != new).then_some(())?;
         let phases = Phases::read(now, pair.each_ref(), &|(identity, caller), grants| {
-            caller.as_ref().map_or(Some(Layers::default()), |it| layers_with(identity, it, grants))
+            caller.as_ref().map_or(Some(Layers::default()), |it| layers_with(*identity, it, grants))
         })?;
         let sides = [(old, before, after), (new, after, before)].map(|(entity, own, other)| {
             let entity = entity?;

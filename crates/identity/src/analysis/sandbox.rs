@@ -36,11 +36,12 @@ use crate::{
         privileged::{self, derived},
         question::Question,
     },
+    call::writes::Writes,
     iam::timed::Link,
     import::{ImportEntity, import},
     quotas::Quotas,
-    state::{Writes, entity::Entity},
-    undelete::may_have,
+    recycle_bin::former::may_have,
+    state::entity::Entity,
 };
 
 /// The account.
@@ -95,14 +96,14 @@ impl Sandbox {
         let may_lift = |link: &Link| {
             may_have(identity, (*account, link.target), Effect::Deny) || *reads_derived
         };
-        let (end, _) = identity.index().grant_ends(self.now).find(|(_, link)| may_lift(link))?;
+        let (end, _) = identity.grant_ends(self.now).find(|(_, link)| may_lift(link))?;
         Some((end, self.at(end)?))
     }
 
     /// Returns the account without the grants that end by a time, unless it has no such grant.
     fn at(&self, now: Timestamp) -> Option<Self> {
         let Self { identity, accounts, account, hlc, .. } = self;
-        let due = identity.index().grant_ends(self.now).take_while(|(end, _)| *end <= now);
+        let due = identity.grant_ends(self.now).take_while(|(end, _)| *end <= now);
         let ended = Vec::from_iter(due.map(|(_, link)| link));
         ended.first()?;
         let mut writes = Writes::new(*account);

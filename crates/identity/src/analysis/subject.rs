@@ -13,7 +13,7 @@ use policy::{
 
 use super::{Step, phases::GRANT_ENDED};
 use crate::{
-    Caller, Identity,
+    Caller, Reader,
     authz::{
         access::caller_of,
         authorize::{Extra, resource_tags},
@@ -62,7 +62,7 @@ pub(super) struct Trust {
 
 impl Subject {
     /// Returns `None` for a principal that cannot act, such as a disabled user.
-    pub(super) fn read(identity: &Identity, entity: Entity, now: Timestamp) -> Option<Self> {
+    pub(super) fn read(identity: &dyn Reader, entity: Entity, now: Timestamp) -> Option<Self> {
         let caller = caller(entity).filter(|it| it.check_can_act(identity).is_ok())?;
         let mut subject = Self::of_caller(identity, &caller, now)?;
         if subject.has_grants {
@@ -74,11 +74,15 @@ impl Subject {
     }
 
     /// Copies a user or role, whether or not it can act.
-    pub(super) fn copy(identity: &Identity, entity: Entity, now: Timestamp) -> Option<Self> {
+    pub(super) fn copy(identity: &dyn Reader, entity: Entity, now: Timestamp) -> Option<Self> {
         Self::of_caller(identity, &caller(entity)?, now)
     }
 
-    pub(super) fn of_caller(identity: &Identity, caller: &Caller, now: Timestamp) -> Option<Self> {
+    pub(super) fn of_caller(
+        identity: &dyn Reader,
+        caller: &Caller,
+        now: Timestamp,
+    ) -> Option<Self> {
         let (entity, mut keys) = (caller.entity()?, Context::new());
         insert_principal(&mut keys, identity, caller, now);
         let mut has_grants = false;
@@ -184,7 +188,7 @@ impl Subject {
 }
 
 impl Trust {
-    pub(super) fn new(identity: &Identity, stored: TrustPolicy) -> Self {
+    pub(super) fn new(identity: &dyn Reader, stored: TrustPolicy) -> Self {
         let TrustPolicy { alternatives, bindings } = stored;
         let named = alternatives.iter().flat_map(|document| document.principals());
         // An ARN still stands for its principal after a rename.
@@ -249,7 +253,7 @@ pub(super) fn documents(layers: &Layers) -> impl Iterator<Item = &Document> {
 }
 
 /// Returns an entity's condition keys as the resource of an IAM call.
-pub(super) fn resource_keys(identity: &Identity, entity: Entity) -> Extra {
+pub(super) fn resource_keys(identity: &dyn Reader, entity: Entity) -> Extra {
     [resource_tags(identity, entity), boundary::of_entity(identity, entity)].concat()
 }
 
@@ -260,7 +264,7 @@ pub(super) fn caller(Entity { account, id }: Entity) -> Option<Caller> {
 /// Returns an account's requests from `now` on, with the keys that a question gives. With a
 /// resource, the keys of that resource's account are fixed.
 pub(super) fn scope(
-    identity: &Identity,
+    identity: &dyn Reader,
     (account, now): (AccountId, Timestamp),
     given: &[(String, Vec<String>)],
     resource: Option<&str>,

@@ -7,7 +7,7 @@ use crdt::covers;
 use wire::{Message as _, v1};
 
 use super::{Authority, issue::write_record};
-use crate::{Ctx, Error, Identity, state::Writes};
+use crate::{Ctx, Error, Reader, call::writes::Writes};
 
 /// The verdict on a node's join.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -22,7 +22,7 @@ pub enum Admission {
 
 impl Admission {
     /// Judges the reply of [`crate::Issue::Join`].
-    pub fn of(identity: &Identity, stored: &[u8]) -> Self {
+    pub fn of(identity: &dyn Reader, stored: &[u8]) -> Self {
         let v1::Admission { token, join } = v1::Admission::decode(stored).unwrap_or_default();
         let Some(Authority { seen, record: Some(record), .. }) = Authority::decode(&join) else {
             return Self::Confirmed;
@@ -42,8 +42,8 @@ impl Admission {
 }
 
 /// Records a join with a valid token, and returns the encoded admission.
-pub(super) fn join(
-    identity: &Identity,
+pub(crate) fn join(
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     token: &[u8],
     writes: &mut Writes,

@@ -18,7 +18,7 @@ use wire::{
 
 use super::{Authority, Needs, drop_grant, revocation};
 use crate::{
-    AccountInfo, Accounts, Caller, Ctx, Identity, KeyRing, Principal, RequestContext,
+    AccountInfo, Accounts, Caller, Ctx, KeyRing, Principal, Reader, RequestContext,
     authz::{
         authorize::{Extra, demand},
         authorizer::Authorizer,
@@ -38,7 +38,7 @@ const NESTED_BYTES_MAX: usize = 2048;
 impl Authority {
     /// For a credential that needed these permissions of the caller.
     pub(crate) fn permitted(
-        identity: &Identity,
+        identity: &dyn Reader,
         ctx: &Ctx<'_>,
         actions: &[&str],
         resource: &str,
@@ -51,7 +51,7 @@ impl Authority {
 
     /// For a session that the caller requested. `role` is the role whose trust policy decided.
     pub(crate) fn signed(
-        identity: &Identity,
+        identity: &dyn Reader,
         ctx: &Ctx<'_>,
         role: Option<Entity>,
         kind: Kind,
@@ -65,7 +65,7 @@ impl Authority {
 
     /// For a session that a role's trust policy alone allowed.
     pub(crate) fn unsigned(
-        identity: &Identity,
+        identity: &dyn Reader,
         unsigned: &Unsigned<'_>,
         role: Entity,
         kind: Kind,
@@ -78,7 +78,7 @@ impl Authority {
     }
 
     /// Returns true if the issuer could make the same request at `now`, with the same credential.
-    pub(crate) fn can_repeat(&self, identity: &Identity, now: Timestamp) -> bool {
+    pub(crate) fn can_repeat(&self, identity: &dyn Reader, now: Timestamp) -> bool {
         let Some(grant) = self.grant() else { return false };
         let signer = grant.issuer.as_ref().and_then(|issuer| valid_issuer(identity, issuer));
         signer.is_some_and(|signer| signer.session.is_none_or(|session| now < session.expires))
@@ -91,7 +91,7 @@ impl Authority {
     }
 
     /// Returns true if a slot has one value, which the issuing node had seen.
-    pub(crate) fn saw(&self, identity: &Identity, key: &[u8]) -> bool {
+    pub(crate) fn saw(&self, identity: &dyn Reader, key: &[u8]) -> bool {
         let sides = identity.slot(key);
         !differ(sides) && sides.iter().all(|side| covers(&self.seen, &side.dot))
     }
@@ -99,7 +99,11 @@ impl Authority {
 
 /// Returns true if this node would grant the request again, for no shorter a time. `session` is the
 /// issued session.
-pub(super) fn holds(identity: &Identity, authority: &Authority, session: Option<&Caller>) -> bool {
+pub(super) fn holds(
+    identity: &dyn Reader,
+    authority: &Authority,
+    session: Option<&Caller>,
+) -> bool {
     let grant = authority.grant().filter(|_| !authority.lost_grant(identity));
     let Some(needs) = grant.and_then(|grant| decide(identity, grant, session)) else {
         return false;
@@ -110,12 +114,12 @@ pub(super) fn holds(identity: &Identity, authority: &Authority, session: Option<
 }
 
 /// Returns the condition keys that a role's trust policy mentions, in lower case.
-pub(crate) fn trust_keys(identity: &Identity, role: Entity) -> BTreeSet<String> {
+pub(crate) fn trust_keys(identity: &dyn Reader, role: Entity) -> BTreeSet<String> {
     trust_policy(identity, role).flat_map(|version| version.context_keys().into_keys()).collect()
 }
 
 /// Returns `None` for a refusal, and otherwise the timed grants that the request needs.
-fn decide(identity: &Identity, grant: v1::Grant, session: Option<&Caller>) -> Option<Needs> {
+fn decide(identity: &dyn Reader, grant: v1::Grant, session: Option<&Caller>) -> Option<Needs> {
     let v1::Grant { issuer, at_ms, source_ip, secure_transport, region, user_agent, kind } = grant;
     let source_ip = source_ip.parse().ok();
     let request =
@@ -157,7 +161,7 @@ fn decide(identity: &Identity, grant: v1::Grant, session: Option<&Caller>) -> Op
 }
 
 /// Returns the signer of the request if it can act. Its session may have expired since.
-pub(super) fn valid_issuer(identity: &Identity, issuer: &v1::grant::Issuer) -> Option<Caller> {
+pub(super) fn valid_issuer(identity: &dyn Reader, issuer: &v1::grant::Issuer) -> Option<Caller> {
     let v1::grant::Issuer { account, principal, access_key, session } = issuer;
     let mut caller = if session.is_empty() {
         let (account, id) = (AccountId::from_number(*account)?, principal.parse().ok()?);
@@ -180,7 +184,7 @@ pub(super) fn valid_issuer(identity: &Identity, issuer: &v1::grant::Issuer) -> O
 }
 
 pub(super) fn signed(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     role: Option<Entity>,
     kind: Kind,
@@ -199,7 +203,7 @@ pub(super) fn signed(
     }
 }
 
-fn trust_policy(identity: &Identity, role: Entity) -> impl Iterator<Item = &Arc<Document>> {
+fn trust_policy(identity: &dyn Reader, role: Entity) -> impl Iterator<Item = &Arc<Document>> {
     identity.document(&TRUST_POLICY, role, "").iter().flatten().map(|stored| &stored.document)
 }
 
@@ -230,7 +234,7 @@ fn facts(request: &RequestContext, now: Timestamp, kind: Kind) -> v1::Grant {
     }
 }
 
-fn issuer(identity: &Identity, caller: &Caller) -> v1::grant::Issuer {
+fn issuer(identity: &dyn Reader, caller: &Caller) -> v1::grant::Issuer {
     let Some(session) = &caller.session else {
         let access_key = match &caller.credential {
             // An API key is no usable access key, so its grant never holds.

@@ -10,23 +10,24 @@ use model::{Credential, KeyRef, Timestamp, UniqueId, UniqueIdKind, instance::Ses
 use wire::{Message as _, v1};
 
 use super::{
-    Authority, Record, admission,
+    Authority, Record,
     pruned::{self, PRUNED_MAX},
     rely_on_rights,
     revocation::RETAIN_MS,
 };
 use crate::{
-    Caller, Ctx, Error, Identity, Outcome, Query, Quota, Reply,
+    Caller, Ctx, Error, Query, Quota, Reader, Reply,
     authz::authorize::{Extra, demand},
-    credentials::{credential::read_claims, first_key, instance},
-    merge::{fact::Fact, footprint},
+    call::writes::Writes,
+    credentials::{credential::read_claims, instance},
+    facts::fact::Fact,
     open_claims,
-    state::{Writes, field::ISSUED},
+    state::field::ISSUED,
     sts::{
-        self, Credentials,
+        Credentials,
         federation::Unsigned,
-        saml_assertion::{self, AssumeRoleWithSaml, VerifiedAssertion},
-        web_identity::{self, AssumeRoleWithWebIdentity, VerifiedToken},
+        saml_assertion::{AssumeRoleWithSaml, VerifiedAssertion},
+        web_identity::{AssumeRoleWithWebIdentity, VerifiedToken},
     },
 };
 
@@ -70,46 +71,9 @@ impl Query {
     }
 }
 
-pub(crate) fn issue(identity: &Identity, ctx: &Ctx<'_>, issue: &Issue) -> Result<Outcome, Error> {
-    let mut writes = Writes::new(ctx.caller.account);
-    let reply = match issue {
-        Issue::Signed(query) => crate::query(identity, ctx, query)?,
-        Issue::WebIdentity(verified) => {
-            let (call, token) = &**verified;
-            let session = web_identity::assume(identity, &unsigned(ctx)?, call, token)?;
-            Reply::AssumeRoleWithWebIdentity(Box::new(session))
-        }
-        Issue::Saml(verified) => {
-            let ((call, assertion, endpoint), unsigned) = (&**verified, &unsigned(ctx)?);
-            let session =
-                saml_assertion::assume(identity, unsigned, call, assertion, endpoint.as_deref())?;
-            Reply::AssumeRoleWithSAML(Box::new(session))
-        }
-        Issue::Instance(request) => {
-            let session = sts::instance::assume(identity, &unsigned(ctx)?, request)?;
-            Reply::InstanceSession(Box::new(session))
-        }
-        Issue::Permission { action, resource } => {
-            Reply::Issued(permit(identity, ctx, (action, resource), &mut writes)?)
-        }
-        Issue::FirstRootKey => {
-            first_key::confirm(identity, unsigned(ctx)?.now, &mut writes);
-            Reply::Done
-        }
-        Issue::Join(token) => {
-            unsigned(ctx)?;
-            Reply::Issued(admission::join(identity, ctx, token, &mut writes)?)
-        }
-    };
-    if let Some(credentials) = credentials_in(&reply) {
-        record_session(identity, ctx, credentials, &mut writes)?;
-    }
-    Ok(Outcome::written(writes, reply))
-}
-
 /// Makes the issue of a new session brief if the node has a backlog. A brief issue is doubted more
 /// often, so any node must be able to decide the request again from the token.
-pub(crate) fn abridge(identity: &Identity, mut claims: v1::SessionClaims) -> v1::SessionClaims {
+pub(crate) fn abridge(identity: &dyn Reader, mut claims: v1::SessionClaims) -> v1::SessionClaims {
     if !identity.doubts().has_backlog() {
         return claims;
     }
@@ -128,7 +92,7 @@ pub(crate) fn abridge(identity: &Identity, mut claims: v1::SessionClaims) -> v1:
 
 /// Adds the record of a session that this call has just issued.
 pub(crate) fn record_session(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     credentials: &Credentials,
     writes: &mut Writes,
@@ -137,7 +101,8 @@ pub(crate) fn record_session(
     // The footprint may lack the claims. A session that has expired here may still be valid by
     // another node's clock.
     let opened = || open_claims(ctx.keys, token, key_id, Timestamp::from_ms(0)).ok();
-    let claims = footprint::take_minted(key_id).or_else(opened);
+    let minted = identity.with_footprint(|footprint| footprint.minted.take()).flatten();
+    let claims = minted.filter(|it| it.access_key_id == key_id).map(|it| *it).or_else(opened);
     let session = claims.as_ref().and_then(read_claims).ok_or(Error::InvalidClientTokenId)?;
     let Some(record) = session.authority().and_then(|own| own.record.as_ref()) else {
         return Ok(());
@@ -153,14 +118,14 @@ pub(crate) fn record_session(
     rely_on_rights(writes, session.chain());
     // These sessions depend on the permissions of a principal that made no decision in this call.
     let is_borrowed = session.session.iter().any(|it| it.task.is_some() || it.delegation.is_some());
-    footprint::note(|footprint| footprint.is_incomplete |= is_borrowed);
+    identity.with_footprint(|footprint| footprint.is_incomplete |= is_borrowed);
     rely_on_source(identity, ctx, &session, writes);
     Ok(())
 }
 
 /// Records a sign-in with a password alone, which a concurrently enabled MFA device would refuse.
 pub(crate) fn record_sign_in(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     owner: UniqueId,
     writes: &mut Writes,
@@ -177,8 +142,8 @@ pub(crate) fn record_sign_in(
 }
 
 /// Returns the encoded authority, or nothing while some node could not store it.
-fn permit(
-    identity: &Identity,
+pub(crate) fn permit(
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     (action, resource): (&str, &str),
     writes: &mut Writes,
@@ -191,7 +156,7 @@ fn permit(
     Ok(authority.issued_by(identity, ctx).encode())
 }
 
-fn unsigned<'a>(ctx: &Ctx<'a>) -> Result<Unsigned<'a>, Error> {
+pub(crate) fn unsigned<'a>(ctx: &Ctx<'a>) -> Result<Unsigned<'a>, Error> {
     let Ctx { now, entropy, caller, request, keys, accounts } = *ctx;
     let is_node = matches!(caller.credential, Credential::Node(_));
     is_node
@@ -200,7 +165,7 @@ fn unsigned<'a>(ctx: &Ctx<'a>) -> Result<Unsigned<'a>, Error> {
 }
 
 #[expect(clippy::wildcard_enum_match_arm, reason = "few replies hold a session")]
-fn credentials_in(reply: &Reply) -> Option<&Credentials> {
+pub(crate) fn credentials_in(reply: &Reply) -> Option<&Credentials> {
     Some(match reply {
         Reply::AssumeRole(role) => &role.credentials,
         Reply::AssumeRoot(root) => &root.credentials,
@@ -215,7 +180,7 @@ fn credentials_in(reply: &Reply) -> Option<&Credentials> {
 
 /// Writes the tombstone, and prunes doubted ones whose credentials expired long ago.
 pub(super) fn write_record(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     record: &Record,
     writes: &mut Writes,
@@ -227,7 +192,11 @@ pub(super) fn write_record(
         (ctx.now.ms().saturating_sub(issued_ms) > RETAIN_MS).then_some((key, issued_ms))
     });
     let is_doubted = |key: &[u8]| {
-        identity.state().get(key).iter().any(|side| identity.doubter(key, &side.dot).is_some())
+        identity
+            .state()
+            .get(key)
+            .iter()
+            .any(|side| identity.doubts().doubter(key, &side.dot).is_some())
     };
     pruned::prune(writes, identity, expired.filter(|(key, _)| is_doubted(key)));
     writes.remove_of(&ISSUED, root, &record.qualifier());
@@ -235,7 +204,7 @@ pub(super) fn write_record(
 
 /// Records the facts of an unsigned request that no principal stands for: the role in an instance's
 /// profile, or that the account had not registered a built-in provider.
-fn rely_on_source(identity: &Identity, ctx: &Ctx<'_>, caller: &Caller, writes: &mut Writes) {
+fn rely_on_source(identity: &dyn Reader, ctx: &Ctx<'_>, caller: &Caller, writes: &mut Writes) {
     let Some(session) = &caller.session else { return };
     if let Some(profile) = session.instance().and_then(|one| instance::profile(identity, one)) {
         let root = UniqueId::root(writes.account());

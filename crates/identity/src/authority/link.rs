@@ -16,16 +16,17 @@ use super::{
     rely_on_rights,
 };
 use crate::{
-    Accounts, Ctx, Identity, KeyRing, RequestContext,
+    Accounts, Ctx, KeyRing, Reader, RequestContext,
     authz::authorize::{Extra, decide, entity_keys},
-    merge::{footprint, reencrypted::is_reencryption},
-    state::{Writes, entity::Entity, field::LOGIN_PROFILE},
+    call::writes::Writes,
+    credentials::reencrypt::is_reencryption,
+    state::{entity::Entity, field::LOGIN_PROFILE},
 };
 
 impl Authority {
     /// For a link that needed these actions on a user.
     pub(crate) fn of_link(
-        identity: &Identity,
+        identity: &dyn Reader,
         ctx: &Ctx<'_>,
         actions: &[&str],
         user: Entity,
@@ -41,7 +42,7 @@ impl Authority {
 
     /// Returns true if the link is valid. The running command then depends on the same facts as a
     /// call by the creator.
-    pub(crate) fn admits_link(&self, identity: &Identity, user: Entity, now: Timestamp) -> bool {
+    pub(crate) fn admits_link(&self, identity: &dyn Reader, user: Entity, now: Timestamp) -> bool {
         self.as_issuer(identity, |ctx, actions| {
             let caller = ctx.caller;
             let is_running = |needs: &Needs| needs.ends().is_none_or(|ends| now < ends);
@@ -52,16 +53,16 @@ impl Authority {
                     && is_running(&Needs::of_entity(identity, ctx, (action, user), Extra::new()))
             };
             // A root user's decision leaves no trace.
-            footprint::depend_on(caller.session.iter().filter_map(|session| session.parent_key));
+            identity.depend_on(caller.session.iter().filter_map(|session| session.parent_key));
             if let Credential::AccessKey(key) = caller.credential {
-                footprint::depend_on([key]);
+                identity.depend_on([key]);
             }
             is_running(&self.needs) && self.stands(identity) && actions.iter().all(may)
         })
     }
 
     /// Returns the encoded authority of an access request. It outlasts the requester's access key.
-    pub(crate) fn of_request(identity: &Identity, ctx: &Ctx<'_>, action: &str) -> Vec<u8> {
+    pub(crate) fn of_request(identity: &dyn Reader, ctx: &Ctx<'_>, action: &str) -> Vec<u8> {
         let mut grant = lasting(identity, ctx, &[action]);
         grant.issuer.iter_mut().for_each(|issuer| issuer.access_key.clear());
         let own = Self::without_grant(identity).issued_by(identity, ctx);
@@ -72,7 +73,7 @@ impl Authority {
     /// A request from below feature level 5 lacks its condition keys, and passes.
     pub(crate) fn admits_request(
         &self,
-        identity: &Identity,
+        identity: &dyn Reader,
         (group, keys): (Entity, Extra),
         now: Timestamp,
     ) -> bool {
@@ -91,7 +92,7 @@ impl Authority {
     /// Runs a test in the context of the original call. Returns false if its caller is revoked.
     fn as_issuer(
         &self,
-        identity: &Identity,
+        identity: &dyn Reader,
         test: impl FnOnce(&Ctx<'_>, &[String]) -> bool,
     ) -> bool {
         let Some(v1::Grant {
@@ -126,7 +127,12 @@ impl Authority {
     }
 
     /// Returns true if the user's login profile may have changed after a call at this time.
-    pub(crate) fn precedes_password(&self, identity: &Identity, user: Entity, at_ms: u64) -> bool {
+    pub(crate) fn precedes_password(
+        &self,
+        identity: &dyn Reader,
+        user: Entity,
+        at_ms: u64,
+    ) -> bool {
         // A re-encryption rewrites the slot, so only the profile's own time shows a change.
         let is_later = || identity.read(&LOGIN_PROFILE, user).may().any(|it| it.changed_ms > at_ms);
         let mut sides = identity.slot(&LOGIN_PROFILE.key_array(user)).iter();
@@ -138,15 +144,15 @@ impl Authority {
     }
 
     /// Makes a node's writes depend on the link's creator and user.
-    pub(crate) fn vouch_for_link(&self, writes: &mut Writes) {
-        footprint::note(|footprint| footprint.is_trusted = true);
-        crate::merge::record::note_issue(&self.needs);
+    pub(crate) fn vouch_for_link(&self, identity: &dyn Reader, writes: &mut Writes) {
+        identity.with_footprint(|footprint| footprint.is_trusted = true);
+        crate::call::decisions::note_issue(identity, &self.needs);
         rely_on_rights(writes, self.origin.iter().copied());
     }
 }
 
 /// Returns the facts of a call. They outlast a sign-out of `writ login`, like one of a browser.
-fn lasting(identity: &Identity, ctx: &Ctx<'_>, actions: &[&str]) -> v1::Grant {
+fn lasting(identity: &dyn Reader, ctx: &Ctx<'_>, actions: &[&str]) -> v1::Grant {
     let mut grant = signed(identity, ctx, None, permission(actions, "", &Extra::new()));
     if let Some(issuer) = &mut grant.issuer
         && let Ok(claims) = v1::SessionClaims::decode(issuer.session.as_slice())

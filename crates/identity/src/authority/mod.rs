@@ -10,10 +10,10 @@
 //!
 //! **Must not know:** how a credential is sealed or stored.
 
-mod admission;
+pub(crate) mod admission;
 pub(crate) mod federated_names;
 pub(crate) mod grant;
-mod issue;
+pub(crate) mod issue;
 mod link;
 mod needs;
 pub(crate) mod pruned;
@@ -30,14 +30,15 @@ use wire::{
 
 pub use self::{admission::Admission, issue::Issue};
 pub(crate) use self::{
-    issue::{abridge, issue, record_session, record_sign_in},
+    issue::{abridge, record_session, record_sign_in},
     needs::Needs,
 };
 use crate::{
-    Caller, Ctx, Identity,
-    merge::{fact::Fact, footprint},
+    Caller, Ctx, Reader,
+    call::writes::Writes,
+    facts::fact::Fact,
     organizations::organization::whole,
-    state::{Writes, entity::Entity, field::ISSUED},
+    state::{entity::Entity, field::ISSUED},
 };
 
 /// The largest grant that a credential holds. Each request repeats its session token in a header.
@@ -98,12 +99,12 @@ impl Authority {
 
     /// Returns true if the credential that stores these bytes is valid. It stores none if a node's
     /// certificate or an earlier release issued it.
-    pub fn admits(identity: &Identity, stored: &[u8]) -> bool {
+    pub fn admits(identity: &dyn Reader, stored: &[u8]) -> bool {
         stored.is_empty() || Self::decode(stored).is_some_and(|own| own.stands(identity))
     }
 
     /// [`Self::admits`], and no grant that the issuer needed has ended.
-    pub fn admits_at(identity: &Identity, stored: &[u8], now: Timestamp) -> bool {
+    pub fn admits_at(identity: &dyn Reader, stored: &[u8], now: Timestamp) -> bool {
         Self::admits(identity, stored) && Self::ends(stored).is_none_or(|ends| now < ends)
     }
 
@@ -113,7 +114,7 @@ impl Authority {
     }
 
     /// Returns true if a credential that is not a session is valid.
-    pub fn stands(&self, identity: &Identity) -> bool {
+    pub fn stands(&self, identity: &dyn Reader) -> bool {
         let can_act = |entity: &Entity| {
             let kinds = [UniqueIdKind::User, UniqueIdKind::Role, UniqueIdKind::Instance];
             !entity.id.kind().is_some_and(|kind| kinds.contains(&kind))
@@ -137,7 +138,7 @@ impl Authority {
     }
 
     /// For a credential whose dependencies the node looks up at every use.
-    pub(crate) fn without_grant(identity: &Identity) -> Self {
+    pub(crate) fn without_grant(identity: &dyn Reader) -> Self {
         Self {
             seen: identity.state().vector().clone(),
             record: None,
@@ -152,7 +153,7 @@ impl Authority {
 
     /// For a credential that this node's next transaction records in `account`.
     fn recorded(
-        identity: &Identity,
+        identity: &dyn Reader,
         (account, now): (AccountId, Timestamp),
         grant: impl FnOnce() -> v1::Grant,
     ) -> Self {
@@ -165,12 +166,12 @@ impl Authority {
 
     /// Returns the bytes to store with a credential that an ordinary write creates. A concurrent
     /// revocation doubts that write, so it needs no record.
-    pub(crate) fn of_write(identity: &Identity, ctx: &Ctx<'_>, needs: Needs) -> Vec<u8> {
+    pub(crate) fn of_write(identity: &dyn Reader, ctx: &Ctx<'_>, needs: Needs) -> Vec<u8> {
         Self { needs, ..Self::without_grant(identity) }.issued_by(identity, ctx).encode()
     }
 
     /// Names the issuer of a credential that is not a session.
-    pub(crate) fn issued_by(self, identity: &Identity, ctx: &Ctx<'_>) -> Self {
+    pub(crate) fn issued_by(self, identity: &dyn Reader, ctx: &Ctx<'_>) -> Self {
         Self {
             subject: revocation::subject_of(ctx.caller),
             federated_names: federated_names::to_inherit(ctx.caller),
@@ -229,39 +230,40 @@ impl Authority {
     }
 
     /// Returns true if the credential is valid without a second look at its grant.
-    pub(crate) fn is_sound(&self, identity: &Identity) -> bool {
+    pub(crate) fn is_sound(&self, identity: &dyn Reader) -> bool {
         self.record.as_ref().is_none_or(|record @ Record { dot, .. }| {
             covers(identity.state().vector(), dot) && record.is_undoubted(identity)
         })
     }
 
     /// Returns true if it is sound, and a later doubt would reach the writes that name its issue.
-    pub(crate) fn is_traced(&self, identity: &Identity) -> bool {
+    pub(crate) fn is_traced(&self, identity: &dyn Reader) -> bool {
         let is_traced = |it: &Record| !it.is_brief || identity.doubts().is_stable(&it.dot);
         self.record.as_ref().is_none_or(is_traced) && self.is_sound(identity)
     }
 
     /// Returns true if a session is sound or its grant holds. A running command cannot depend on a
     /// brief issue. It depends on the second decision, or else on the absence of any change.
-    fn admits_session(&self, identity: &Identity, session: &Caller) -> bool {
+    fn admits_session(&self, identity: &dyn Reader, session: &Caller) -> bool {
         let holds = || grant::holds(identity, self, Some(session));
         if !self.is_sound(identity) {
             return holds();
         }
-        if footprint::is_collecting() && !self.is_traced(identity) && !holds() {
-            footprint::note(|footprint| footprint.needs_no_change = true);
+        if identity.has_footprint() && !self.is_traced(identity) && !holds() {
+            identity.with_footprint(|footprint| footprint.needs_no_change = true);
         }
         true
     }
 
     /// Returns true if the issuing node had seen some values of a slot, and all those are doubted.
-    pub(crate) fn saw_only_doubted(&self, identity: &Identity, key: &[u8]) -> bool {
+    pub(crate) fn saw_only_doubted(&self, identity: &dyn Reader, key: &[u8]) -> bool {
         let seen = || identity.slot(key).iter().filter(|side| covers(&self.seen, &side.dot));
-        seen().next().is_some() && seen().all(|side| identity.doubter(key, &side.dot).is_some())
+        seen().next().is_some()
+            && seen().all(|side| identity.doubts().doubter(key, &side.dot).is_some())
     }
 
     /// Returns true if a removal that raced the issue may have ended a grant that it needed.
-    fn lost_grant(&self, identity: &Identity) -> bool {
+    fn lost_grant(&self, identity: &dyn Reader) -> bool {
         let is_missed = |record: &Record| {
             identity.doubts().has_missed_removal(&record.key) || record.may_be_pruned(identity)
         };
@@ -269,22 +271,23 @@ impl Authority {
     }
 
     /// Makes the running command depend on the issue of a session that it decides for again.
-    fn note_use(&self, identity: &Identity) {
+    fn note_use(&self, identity: &dyn Reader) {
         let Some(Record { dot, .. }) = &self.record else { return };
         if self.is_traced(identity) && !identity.doubts().is_stable(dot) {
-            footprint::note(|footprint| _ = footprint.sources.insert((dot.actor, dot.counter)));
+            identity
+                .with_footprint(|footprint| _ = footprint.sources.insert((dot.actor, dot.counter)));
         }
     }
 
     /// Returns the qualifier of this issue's record, unless it is stable and no new doubt can come.
-    pub(crate) fn relied_on(&self, identity: &Identity) -> Option<String> {
+    pub(crate) fn relied_on(&self, identity: &dyn Reader) -> Option<String> {
         let record = self.record.as_ref().filter(|it| !identity.doubts().is_stable(&it.dot))?;
         Some(record.qualifier())
     }
 
     /// Makes a node's writes depend on this authority, as if the issuer made them now.
-    pub(crate) fn vouch_for(&self, identity: &Identity, writes: &mut Writes) {
-        footprint::note(|footprint| footprint.is_incomplete = true);
+    pub(crate) fn vouch_for(&self, identity: &dyn Reader, writes: &mut Writes) {
+        identity.with_footprint(|footprint| footprint.is_incomplete = true);
         let root = UniqueId::root(writes.account());
         rely_on_rights(writes, self.origin.iter().copied());
         writes.declare(whole(), Fact::Whole);
@@ -312,7 +315,7 @@ impl Record {
         Self { key, ..record }
     }
 
-    fn is_undoubted(&self, identity: &Identity) -> bool {
+    fn is_undoubted(&self, identity: &dyn Reader) -> bool {
         let Self { dot, key, is_brief, .. } = self;
         if *is_brief {
             return identity.doubts().is_unraced(dot);
@@ -321,7 +324,7 @@ impl Record {
     }
 
     /// Returns true if a writer has pruned a doubted issue that is no older than this one.
-    fn may_be_pruned(&self, identity: &Identity) -> bool {
+    fn may_be_pruned(&self, identity: &dyn Reader) -> bool {
         pruned::Summary::of(identity, &self.key).is_some_and(|it| self.issued.ms() <= it.latest_ms)
     }
 
@@ -345,7 +348,7 @@ impl Caller {
 
     /// Returns false if a revocation ended the caller's session or a grant that it needs, or raced
     /// its issue.
-    pub(crate) fn has_authority(&self, identity: &Identity) -> bool {
+    pub(crate) fn has_authority(&self, identity: &dyn Reader) -> bool {
         let holds =
             |own: &Authority| own.needs.are_stored(identity) && own.admits_session(identity, self);
         !revocation::ends_role_session(identity, self) && self.authority().is_none_or(holds)

@@ -10,14 +10,14 @@ use policy::{Request, evaluate};
 use wire::v1;
 
 use crate::{
-    Ctx, Identity,
+    Ctx, Reader,
     authz::{
         authorize::{Extra, context, entity_keys},
         authorizer::Authorizer,
         effective::{Applies, layers_with},
     },
+    call::decisions::note_issue,
     iam::timed::Link,
-    merge::record::note_issue,
     state::{
         entity::Entity,
         read::{Read, read},
@@ -39,19 +39,19 @@ impl Needs {
     /// Returns the grants that the caller's own policies need to allow a request. If either of two
     /// grants is enough, it returns the longer one.
     pub(crate) fn of(
-        identity: &Identity,
+        identity: &dyn Reader,
         ctx: &Ctx<'_>,
         (action, resource): (&str, &str),
         extra: &Extra,
     ) -> Self {
         let needs = Self::find(identity, ctx, (action, resource), extra);
-        note_issue(&needs);
+        note_issue(identity, &needs);
         needs
     }
 
     /// [`Self::of`] for a call that issues no credential.
     pub(super) fn find(
-        identity: &Identity,
+        identity: &dyn Reader,
         ctx: &Ctx<'_>,
         (action, resource): (&str, &str),
         extra: &Extra,
@@ -84,7 +84,7 @@ impl Needs {
 
     /// [`Self::of`] for a request that needs several actions.
     pub(crate) fn of_all(
-        identity: &Identity,
+        identity: &dyn Reader,
         ctx: &Ctx<'_>,
         (actions, resource): (&[&str], &str),
         extra: &Extra,
@@ -95,7 +95,7 @@ impl Needs {
 
     /// [`Self::of`] for an action on an entity, under each ARN that it may have.
     pub(crate) fn of_entity(
-        identity: &Identity,
+        identity: &dyn Reader,
         ctx: &Ctx<'_>,
         (action, entity): (&str, Entity),
         given: Extra,
@@ -126,7 +126,7 @@ impl Needs {
     }
 
     /// Returns false if a grant is missing here, or may have been removed.
-    pub(super) fn are_stored(&self, identity: &Identity) -> bool {
+    pub(super) fn are_stored(&self, identity: &dyn Reader) -> bool {
         self.0.iter().all(|need| {
             let stored = need.link.read(identity);
             let has =

@@ -15,10 +15,13 @@ use wire::{
 };
 
 use crate::{
-    Identity,
+    Reader,
+    call::writes::Writes,
     state::{
-        Writes,
-        field::{self, PRUNED, SESSIONS_REVOKED},
+        field::{
+            self, PRUNED, SESSIONS_REVOKED,
+            readings::{Greatest, Reading as _},
+        },
         read::read,
     },
 };
@@ -37,7 +40,7 @@ pub(super) struct Summary {
 
 impl Summary {
     /// Reads the summary that stands for a record's slot. Every concurrent value counts.
-    pub(super) fn of(identity: &Identity, record: &[u8]) -> Option<Self> {
+    pub(super) fn of(identity: &dyn Reader, record: &[u8]) -> Option<Self> {
         let key @ KeyRef { account, id, .. } = KeyRef::from_bytes(record).ok()?;
         let sides = read::<v1::Pruned, _>(identity.slot(&PRUNED.key_of(account, id, &scope(&key))));
         let mut all = Self::default();
@@ -50,22 +53,27 @@ impl Summary {
 }
 
 /// Returns true if an account's pruned marks of roles include one from `since_ms` or later.
-pub(crate) fn has_role_mark(identity: &Identity, account: AccountId, since_ms: u64) -> bool {
+pub(crate) fn has_role_mark(identity: &dyn Reader, account: AccountId, since_ms: u64) -> bool {
     let scopes = format!("{} ", SESSIONS_REVOKED.tag());
     let prefix = PRUNED.key_of(account, model::UniqueId::root(account), &scopes);
-    let is_later = |sides| read::<v1::Pruned, _>(sides).may().any(|it| since_ms <= it.latest_ms);
+    let is_later = |sides| PRUNED.narrow(sides).iter().any(|it| since_ms <= it.latest_ms);
     identity.slots(&prefix).any(|(_, sides)| is_later(sides))
 }
 
 /// Returns true if the pruned records of a slot's scope include one from `since_ms` or later.
-pub(crate) fn has_since(identity: &Identity, record: &[u8], since_ms: u64) -> bool {
+pub(crate) fn has_since(identity: &dyn Reader, record: &[u8], since_ms: u64) -> bool {
     Summary::of(identity, record).is_some_and(|it| since_ms <= it.latest_ms)
 }
 
 /// Prunes some records of one scope whose values are times before `before_ms`.
-pub(crate) fn prune_older(writes: &mut Writes, identity: &Identity, prefix: &[u8], before_ms: u64) {
+pub(crate) fn prune_older(
+    writes: &mut Writes,
+    identity: &dyn Reader,
+    prefix: &[u8],
+    before_ms: u64,
+) {
     let expired = identity.slots(prefix).filter_map(|(key, sides)| {
-        let latest_ms = read::<v1::Number, _>(sides).may().map(|at| at.number).max()?;
+        let latest_ms = Greatest::narrow(sides)?;
         (latest_ms < before_ms).then_some((key, latest_ms))
     });
     prune(writes, identity, expired);
@@ -74,7 +82,7 @@ pub(crate) fn prune_older(writes: &mut Writes, identity: &Identity, prefix: &[u8
 /// Moves some records of one scope, each given by its key and time, into their summary.
 pub(super) fn prune(
     writes: &mut Writes,
-    identity: &Identity,
+    identity: &dyn Reader,
     records: impl Iterator<Item = (Box<[u8]>, u64)>,
 ) {
     let mut summary = None;

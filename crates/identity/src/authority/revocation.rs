@@ -18,15 +18,13 @@ use super::{
     role_names,
 };
 use crate::{
-    Caller, Ctx, Error, Identity, Outcome, Reply, Session,
+    Caller, Ctx, Error, Outcome, Reader, Reply, Session,
     authz::authorize::demand_named,
+    call::{reliance, writes::Writes},
     iam::boundary,
-    merge::reliance,
     state::{
-        Writes,
         entity::Entity,
-        field::{self, Field, SESSIONS_ENDED, SESSIONS_REVOKED},
-        read::read,
+        field::{self, Field, Narrowed, SESSIONS_ENDED, SESSIONS_REVOKED, readings::Greatest},
     },
 };
 
@@ -47,7 +45,7 @@ pub struct RevokeRoleSessions {
 }
 
 pub(crate) fn revoke_role_sessions(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     RevokeRoleSessions { role, subject }: &RevokeRoleSessions,
 ) -> Result<Outcome, Error> {
@@ -70,15 +68,14 @@ pub(crate) fn qualifier(role: &str, subject: Option<&str>) -> String {
 /// Writes a mark, whose qualifier begins with a unique id or a hash, and prunes some expired ones.
 pub(crate) fn mark(
     writes: &mut Writes,
-    identity: &Identity,
-    (field, qualifier): (&Field<v1::Number>, &str),
+    identity: &dyn Reader,
+    (field, qualifier): (&Narrowed<v1::Number, Greatest>, &str),
     now: Timestamp,
 ) {
     let (account, root) = (writes.account(), UniqueId::root(writes.account()));
-    let latest = |sides| read::<v1::Number, _>(sides).may().map(|at| at.number).max();
     let similar = field.key_of(account, root, pruned::similar(qualifier));
     pruned::prune_older(writes, identity, &similar, now.ms().saturating_sub(RETAIN_MS));
-    let before = latest(identity.slot(&field.key_of(account, root, qualifier)));
+    let before = identity.narrow_of(field, Entity { account, id: root }, qualifier);
     let number = before.unwrap_or_default().max(now.ms());
     writes.put_of(field, root, qualifier, &v1::Number { number });
 }
@@ -95,7 +92,7 @@ pub(crate) fn describe(key: &model::Key, value: Option<&[u8]>) -> Option<(Entity
 
 impl Session {
     /// Returns true if a pruned mark or sign-out of this slot's scope may have ended this session.
-    pub(crate) fn is_ended_by_pruned(&self, identity: &Identity, key: &[u8]) -> bool {
+    pub(crate) fn is_ended_by_pruned(&self, identity: &dyn Reader, key: &[u8]) -> bool {
         Summary::of(identity, key).is_some_and(|Summary { written, latest_ms }| {
             let is_older = self.issued.ms() <= latest_ms;
             self.authority.as_ref().map_or(is_older, |own| {
@@ -105,7 +102,7 @@ impl Session {
     }
 
     /// Returns true if a mark ends this session.
-    pub(crate) fn is_ended_by(&self, identity: &Identity, key: &[u8]) -> bool {
+    pub(crate) fn is_ended_by(&self, identity: &dyn Reader, key: &[u8]) -> bool {
         let sides = identity.slot(key).iter();
         sides.filter_map(|side| Some((side.dot, side.value.as_deref()?))).any(|(dot, value)| {
             let is_older =
@@ -120,7 +117,7 @@ impl Session {
 }
 
 /// Returns true if the sessions of a role in the caller's chain were revoked.
-pub(super) fn ends_role_session(identity: &Identity, caller: &Caller) -> bool {
+pub(super) fn ends_role_session(identity: &dyn Reader, caller: &Caller) -> bool {
     let Some(session) = &caller.session else { return false };
     let ends = |account, role: &str| {
         let whole_role = key(&SESSIONS_REVOKED, account, role);
@@ -152,7 +149,7 @@ pub(crate) fn mark_qualifiers(caller: &Caller) -> Option<Vec<String>> {
 }
 
 /// Returns true if a mark ends a credential that is not a session.
-pub(super) fn ends_token(identity: &Identity, authority: &Authority) -> bool {
+pub(super) fn ends_token(identity: &dyn Reader, authority: &Authority) -> bool {
     role_names::depend_on(identity, authority.origin.iter().copied(), || authority.subject.clone());
     let words = authority.origin.iter().flat_map(|entity| {
         let all = role_names::alias(identity, *entity).into_iter().chain([entity.id.to_string()]);
@@ -200,7 +197,7 @@ pub(crate) fn key(field: &Field<v1::Number>, account: AccountId, qualifier: &str
 
 /// Returns the slots of a role's marks for these subjects.
 fn subject_keys(
-    identity: &Identity,
+    identity: &dyn Reader,
     (account, role): (AccountId, &str),
     subjects: &str,
 ) -> Vec<Box<[u8]>> {

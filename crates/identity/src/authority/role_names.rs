@@ -7,10 +7,10 @@ use model::{Timestamp, UniqueId, UniqueIdKind, fold};
 
 use super::revocation::{key, mark, qualifier, subject_hash};
 use crate::{
-    Identity,
-    merge::{fact::Fact, footprint, marker::Marker},
+    Reader,
+    call::writes::Writes,
+    facts::{fact::Fact, marker::Marker},
     state::{
-        Writes,
         entity::Entity,
         field::{NAME, SESSIONS_REVOKED},
     },
@@ -22,7 +22,7 @@ const PREFIX: &str = "role";
 /// Ends the sessions of each role with this name, or those of one subject.
 pub(crate) fn revoke(
     writes: &mut Writes,
-    identity: &Identity,
+    identity: &dyn Reader,
     (name, subject): (&str, Option<&str>),
     now: Timestamp,
 ) {
@@ -32,7 +32,7 @@ pub(crate) fn revoke(
 }
 
 /// Returns the word under which marks by name can stand for a role. Most accounts have none.
-pub(super) fn alias(identity: &Identity, role: Entity) -> Option<String> {
+pub(super) fn alias(identity: &dyn Reader, role: Entity) -> Option<String> {
     role.id.kind().filter(|kind| *kind == UniqueIdKind::Role)?;
     // INVARIANT: only a new mark prunes others, so an account with a summary has a mark too.
     identity.state().range(&key(&SESSIONS_REVOKED, role.account, PREFIX)).next()?;
@@ -41,7 +41,7 @@ pub(super) fn alias(identity: &Identity, role: Entity) -> Option<String> {
 
 /// Makes a concurrent mark doubt the running command, for each role that another node may lack.
 pub(crate) fn depend_on(
-    identity: &Identity,
+    identity: &dyn Reader,
     chain: impl Iterator<Item = Entity>,
     subjects: impl Fn() -> String,
 ) {
@@ -50,11 +50,11 @@ pub(crate) fn depend_on(
         it.id.kind() == Some(UniqueIdKind::Role)
             && names().any(|name| !identity.doubts().is_stable(&name.dot))
     };
-    for role in chain.filter(|it| footprint::is_collecting() && is_new_role(it)) {
+    for role in chain.filter(|it| identity.has_footprint() && is_new_role(it)) {
         let (word, subjects) = (word(&identity.face(role).name), subjects());
         let marks = subjects.split_whitespace().map(|hash| format!("{word} {hash}"));
         let marker = |mark: String| Marker::Exclusive(UniqueId::root(role.account), &mark).id();
-        footprint::depend_on(marks.chain([word.clone()]).filter_map(marker));
+        identity.depend_on(marks.chain([word.clone()]).filter_map(marker));
     }
 }
 

@@ -11,17 +11,15 @@ use std::collections::BTreeMap;
 use ::policy::{MatchedStatement, evaluate, grants};
 use model::{AccountId, Arn, Credential, Timestamp, UniqueId, UniqueIdKind};
 
-use crate::{
-    Accounts, Caller, EntityType, Error, Identity, Listing, Page, Principal,
-    authz::{
-        check::{Asked, context_of, principal_of, resolve},
-        effective::{layers, layers_with, over_grant_ends},
-        node_keys::{NodeKeys, account_in},
-        privileged::derived,
-        profile::KeyGroups,
-        question::Question,
-    },
+use super::{
+    check::{Asked, context_of, principal_of, resolve},
+    effective::{layers, layers_with, over_grant_ends},
+    node_keys::{NodeKeys, account_in},
+    privileged::derived,
+    profile::KeyGroups,
+    question::Question,
 };
+use crate::{Accounts, Caller, EntityType, Error, Listing, Page, Principal, Reader};
 
 /// The most principals that one page looks at.
 pub const PRINCIPALS_PER_PAGE_MAX: usize = 1_000;
@@ -79,7 +77,7 @@ pub enum NewVersion {
 /// Lists an account's root, users and roles that may do an action on a resource, by unique id. A
 /// page may be empty and not the last.
 pub fn who_can(
-    identity: &Identity,
+    identity: &dyn Reader,
     now: Timestamp,
     account: AccountId,
     question @ WhoCan { page, .. }: &WhoCan,
@@ -95,7 +93,7 @@ pub fn who_can(
 
 /// Returns the time at which a holder loses the access because a grant ends, for each that does.
 pub fn access_ends(
-    identity: &Identity,
+    identity: &dyn Reader,
     (account, now): (AccountId, Timestamp),
     question: &WhoCan,
     holders: &[Holder],
@@ -113,7 +111,7 @@ pub fn access_ends(
 
 /// Returns the test of one principal at one time.
 fn holder_at(
-    identity: &Identity,
+    identity: &dyn Reader,
     account: AccountId,
     WhoCan { action, resource, context, absent_keys, page: _ }: &WhoCan,
 ) -> impl Fn(Principal, Timestamp) -> Option<Holder> {
@@ -141,7 +139,7 @@ fn holder_at(
 /// [`Error::NoSuchEntity`] when it names nobody in these accounts, or a role's session, of whose
 /// policies only its token tells.
 pub fn what_can(
-    identity: &Identity,
+    identity: &dyn Reader,
     accounts: &Accounts,
     now: Timestamp,
     principal: &str,
@@ -166,7 +164,7 @@ pub fn what_can(
 
 /// Returns the condition keys with which a principal's access is tried on examples.
 pub(crate) fn sample_context(
-    identity: &Identity,
+    identity: &dyn Reader,
     now: Timestamp,
     caller: &Caller,
     given: &[(String, Vec<String>)],
@@ -183,7 +181,7 @@ pub(crate) fn caller_of(account: AccountId, principal: Principal) -> Caller {
 
 /// An account's users and roles behind a page's marker.
 pub(crate) fn all_principals(
-    identity: &Identity,
+    identity: &dyn Reader,
     account: AccountId,
     page: &Page,
 ) -> impl Iterator<Item = UniqueId> {

@@ -15,10 +15,8 @@ use policy::{
 use serde_json::{Value, json};
 use wire::{Message, v1};
 
-use crate::{
-    Ctx, Error, Identity,
-    authz::authorize::{Extra, demand},
-};
+use super::authorize::{Extra, demand};
+use crate::{Ctx, Error, Reader};
 
 /// The longest encoded message, in characters. AWS: `encodedMessageType`.
 pub const ENCODED_CHARS_MAX: usize = 10_240;
@@ -40,7 +38,7 @@ fn aad(account: AccountId) -> String {
 
 /// The encoded message of a denial; `None` at a node that has no data key.
 pub(crate) fn encode(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     decision: &Decision,
     request: &Request<'_>,
@@ -55,7 +53,7 @@ pub(crate) fn encode(
 }
 
 pub(crate) fn decode(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     DecodeAuthorizationMessage { message }: &DecodeAuthorizationMessage,
 ) -> Result<String, Error> {
@@ -92,7 +90,7 @@ fn open(ctx: &Ctx<'_>, message: &str) -> Option<String> {
 /// not. Conditions come first: nobody can look them up afterwards. `None` if even what must be
 /// there is too long.
 fn plain(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     decision: &Decision,
     request: &Request<'_>,
@@ -118,7 +116,7 @@ fn plain(
 }
 
 fn message(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     decision: &Decision,
     request: &Request<'_>,

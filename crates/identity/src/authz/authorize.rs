@@ -13,26 +13,25 @@ use policy::{
     evaluate_granted,
 };
 
+use super::{
+    authorization_message,
+    authorizer::Authorizer,
+    effective::layers,
+    node_keys::NodeKeys,
+    principal::{insert_principal, request_context, tag_values},
+    privileged,
+    profile::KeyGroups,
+};
 use crate::{
-    Ctx, Denial, Error, Identity,
-    authz::{
-        authorization_message,
-        authorizer::Authorizer,
-        effective::layers,
-        node_keys::NodeKeys,
-        principal::{insert_principal, request_context, tag_values},
-        privileged,
-        profile::KeyGroups,
-    },
+    Ctx, Denial, Error, Reader,
+    call::decisions::{Grounds, keys_of, note_decision, note_described},
     console::enrolment,
     credentials::service_credential,
+    facts::record::KeyList,
     iam::{boundary, tag::Tag},
-    merge::{
-        footprint::{is_collecting, without_copying},
-        record::{Grounds, KeyList, keys_of, note_decision, note_described},
-    },
     organizations::scp,
-    state::entity::{Entity, EntityName, arn},
+    reader::entities::EntityName,
+    state::entity::{Entity, arn},
 };
 
 /// Condition keys that a call adds to the request's.
@@ -44,7 +43,7 @@ pub(crate) type Extra = Vec<(String, ContextValue)>;
 /// [`Error::AccessDenied`] in AWS's words, or [`Error::InvalidClientTokenId`] when the caller's
 /// principal is gone.
 pub fn authorize(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     action: &str,
     resource: &str,
@@ -57,7 +56,7 @@ pub fn authorize(
 
 /// [`authorize`], with condition keys that may be unknown.
 pub(crate) fn demand(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     action: &str,
     resource: &str,
@@ -75,7 +74,7 @@ pub(crate) fn demand(
 /// [`demand`] for whom something else allows it than its own policies: those need not, but can deny
 /// it, and its permissions boundary and its session's policies must allow it.
 pub(crate) fn demand_granted(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     action: &str,
     resource: &str,
@@ -91,22 +90,22 @@ pub(crate) fn demand_granted(
 }
 
 /// Refuses a credential that is not valid, or that can never call the action.
-fn check_caller(identity: &Identity, ctx: &Ctx<'_>, action: &str) -> Result<(), Error> {
+fn check_caller(identity: &dyn Reader, ctx: &Ctx<'_>, action: &str) -> Result<(), Error> {
     check_credential(identity, ctx)?;
     ctx.caller.check_may_call(identity, action)
 }
 
 /// [`Caller::check_can_act`](crate::Caller::check_can_act), unless the cache knows the answer.
-pub(crate) fn check_credential(identity: &Identity, ctx: &Ctx<'_>) -> Result<(), Error> {
+pub(crate) fn check_credential(identity: &dyn Reader, ctx: &Ctx<'_>) -> Result<(), Error> {
     if Authorizer::with(identity, ctx, |it| it.has_valid_key()) == Some(true) {
         return Ok(());
     }
-    without_copying(|| ctx.caller.check_can_act(identity))
+    identity.without_copying(|| ctx.caller.check_can_act(identity))
 }
 
 /// Returns the decision behind [`demand_granted`].
 pub(crate) fn decide_granted(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     action: &str,
     resource: &str,
@@ -117,7 +116,7 @@ pub(crate) fn decide_granted(
 
 /// Evaluates the caller's policies, and notes an `Allow` for the authorization record.
 fn decide_by(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     asked: (&str, &str),
     extra: &Extra,
@@ -140,22 +139,22 @@ fn decide_by(
 
 /// [`decide_by`] on policies that it reads from the state, with all condition keys.
 fn interpret(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     (action, resource): (&str, &str),
     extra: &Extra,
     is_granted: bool,
 ) -> Decision {
-    without_copying(|| {
+    identity.without_copying(|| {
         let layers = layers(identity, ctx.caller, ctx.now);
-        if layers.is_none() && !(is_collecting() && scp::binds(identity, ctx.caller)) {
+        if layers.is_none() && !(identity.has_footprint() && scp::binds(identity, ctx.caller)) {
             return allowed();
         }
         let context = &context(identity, ctx, (action, resource), extra);
         let request = &Request { action, resource, context };
         let evaluate = if is_granted { evaluate_granted } else { evaluate };
         let decision = layers.as_ref().map_or_else(allowed, |layers| evaluate(layers, request));
-        if decision.is_allowed() && is_collecting() {
+        if decision.is_allowed() && identity.has_footprint() {
             let sources = || layers.iter().flat_map(Layers::sources);
             let grounds = Grounds {
                 keys: &KeyList::new(keys_of(sources(), action)),
@@ -171,7 +170,7 @@ fn interpret(
 
 /// The refusal of a decision in AWS's words.
 pub(crate) fn denied(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     decision: &Decision,
     (action, resource): (&str, &str),
@@ -190,7 +189,7 @@ pub(crate) fn denied(
 
 /// What the caller's own policies say.
 pub(crate) fn decide(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     action: &str,
     resource: &str,
@@ -201,7 +200,7 @@ pub(crate) fn decide(
 
 /// Returns all condition keys of a call.
 pub(crate) fn context(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     asked: (&str, &str),
     extra: &Extra,
@@ -213,7 +212,7 @@ pub(crate) fn context(
 
 /// Returns the keys of a call's connection and parameters, and the node's keys of `groups`.
 pub(super) fn call_context(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     (action, resource): (&str, &str),
     extra: &Extra,
@@ -239,7 +238,7 @@ pub(crate) fn allowed() -> Decision {
 /// Authorizes an action of IAM on an entity: on each ARN that it may have, with its tags as
 /// condition keys. The caller itself is an entity as any other.
 pub(crate) fn demand_entity(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     action: &str,
     entity: Entity,
@@ -250,7 +249,7 @@ pub(crate) fn demand_entity(
     let skips_tags = Authorizer::with(identity, ctx, |it| it.ignores_resource_tags(action));
     let skips_tags = skips_tags.unwrap_or(false);
     if skips_tags {
-        note_described(entity);
+        note_described(identity, entity);
     } else {
         extra.extend(resource_tags(identity, entity));
     }
@@ -270,7 +269,7 @@ pub(crate) fn demand_entity(
 
 /// Returns the condition keys of an action on an entity.
 pub(crate) fn entity_keys(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     action: &str,
     entity: Entity,
@@ -283,7 +282,7 @@ pub(crate) fn entity_keys(
 }
 
 /// [`entity_keys`] without the entity's tags and privilege.
-fn action_keys(identity: &Identity, action: &str, entity: Entity, given: Extra) -> Extra {
+fn action_keys(identity: &dyn Reader, action: &str, entity: Entity, given: Extra) -> Extra {
     // A later key replaces an earlier one.
     let mut extra = boundary::of_action(identity, action, entity);
     extra.extend(service_credential::unknown_service(action));
@@ -293,7 +292,7 @@ fn action_keys(identity: &Identity, action: &str, entity: Entity, given: Extra) 
 
 /// Authorizes an action of IAM on what a name names; on an ARN at the path `/` if that is nothing.
 pub(crate) fn demand_named<N: EntityName>(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     action: &str,
     name: &N,
@@ -309,7 +308,7 @@ pub(crate) fn demand_named<N: EntityName>(
 /// [`demand`] for a call whose resource this node lacks. It passes if the caller may act on any
 /// resource that its policies name. A node that has the resource decides again.
 pub(crate) fn demand_on_any(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     action: &str,
     extra: &Extra,
@@ -328,10 +327,10 @@ pub(crate) fn demand_on_any(
 }
 
 /// The condition keys of a resource's tags.
-pub(crate) fn resource_tags(identity: &Identity, entity: Entity) -> Extra {
-    note_described(entity);
+pub(crate) fn resource_tags(identity: &dyn Reader, entity: Entity) -> Extra {
+    note_described(identity, entity);
     let (mut aws, mut iam) = (Extra::new(), Extra::new());
-    for (key, value) in without_copying(|| tag_values(identity, entity)) {
+    for (key, value) in identity.without_copying(|| tag_values(identity, entity)) {
         let key = fold(&key);
         aws.push((["aws:resourcetag/", &key].concat(), value.clone()));
         iam.push((["iam:resourcetag/", &key].concat(), value));
@@ -374,7 +373,7 @@ pub(crate) fn tag_keys(keys: impl Iterator<Item = String>) -> Extra {
 }
 
 /// The user or role of an ARN, and the session's name of a role session's.
-pub(crate) fn find_arn(identity: &Identity, arn: &Arn) -> Option<(Entity, Option<SessionName>)> {
+pub(crate) fn find_arn(identity: &dyn Reader, arn: &Arn) -> Option<(Entity, Option<SessionName>)> {
     let account: AccountId = arn.account().parse().ok()?;
     if arn.partition() != "aws" || !arn.region().is_empty() {
         return None;

@@ -18,18 +18,16 @@ use policy::{
 use super::{
     authorize::{Extra, allowed, call_context, context},
     effective::session_layer,
-    principal::{insert_cached_principal, insert_principal},
+    principal::{OPERATOR, insert_cached_principal, insert_principal},
+    privileged::Powers,
     profile::{KeyGroups, Policies},
+    summary::depends_on_request,
 };
 use crate::{
-    Ctx, Identity, Principal, Profile, ValidCaller,
+    Ctx, Principal, Profile, Reader, ValidCaller,
     authority::grant::mentions_user_agent,
-    merge::{
-        conflict::cause::OPERATOR,
-        doubt::depends_on_request,
-        footprint::{is_collecting, without_copying},
-        record::{Grounds, KeyList, RecordedKeys, keys_of, note_decision, resource_tag},
-    },
+    call::decisions::{Grounds, keys_of, note_decision},
+    facts::record::{KeyList, RecordedKeys, resource_tag},
 };
 
 /// The most actions for which one set of policies keeps an [`ActionSummary`].
@@ -37,7 +35,7 @@ const ACTIONS_MAX: usize = 64;
 
 /// The cached policies of one call's caller.
 pub(crate) struct Authorizer<'a> {
-    identity: &'a Identity,
+    identity: &'a dyn Reader,
     ctx: &'a Ctx<'a>,
     profile: &'a Profile,
     policies: &'a Policies,
@@ -78,14 +76,14 @@ struct ActionSummary {
 impl Authorizer<'_> {
     /// Returns `None` for a root user, for a grant that has just ended, and without a cache.
     pub(crate) fn with<T>(
-        identity: &Identity,
+        identity: &dyn Reader,
         ctx: &Ctx<'_>,
         ask: impl FnOnce(Authorizer<'_>) -> T,
     ) -> Option<T> {
         // No SCP binds the operator, but the profile includes them.
         let entity = ctx.caller.entity().filter(|_| ctx.caller.credential != OPERATOR)?;
-        let cache = identity.profiles.get()?;
-        without_copying(|| {
+        let cache = identity.contents().profiles.get()?;
+        identity.without_copying(|| {
             let profile = &*cache.profile(identity, ctx.accounts, entity.id.as_str())?;
             let policies =
                 profile.policies(ctx.now).filter(|_| profile.account() == entity.account)?;
@@ -169,7 +167,7 @@ impl Authorizer<'_> {
     /// Builds the keys that the policies read, and for a write those that its record stores.
     fn needed_keys(&self, summary: &ActionSummary, asked: (&str, &str), extra: &Extra) -> Context {
         let (&Self { identity, ctx, .. }, [read, recorded]) = (self, summary.groups);
-        let groups = if is_collecting() { recorded } else { read };
+        let groups = if identity.has_footprint() { recorded } else { read };
         if !groups.any {
             return Context::new();
         }
@@ -202,7 +200,7 @@ impl Authorizer<'_> {
         if let Some(known) = all.read().unwrap_or_else(PoisonError::into_inner).get(action) {
             return Arc::clone(known);
         }
-        let summary = Arc::new(ActionSummary::new(layers, action));
+        let summary = Arc::new(ActionSummary::new(&self.identity.actions().powers, layers, action));
         let mut all = all.write().unwrap_or_else(PoisonError::into_inner);
         if all.len() == ACTIONS_MAX {
             all.clear();
@@ -213,7 +211,7 @@ impl Authorizer<'_> {
 }
 
 impl ActionSummary {
-    fn new(layers: &Layers, action: &str) -> Self {
+    fn new(powers: &Powers, layers: &Layers, action: &str) -> Self {
         let mut read = Vec::from_iter(keys_of(layers.sources(), action));
         read.sort_unstable();
         read.dedup();
@@ -222,7 +220,8 @@ impl ActionSummary {
         let is_ordinary = Privilege::of(action, "*") == Privilege::Ordinary
             && !model::fold(action).starts_with("kubernetes:");
         let groups = [KeyGroups::of(&read.iter().copied()), KeyGroups::of(&recorded.names())];
-        let varying = documents(layers).filter(|document| depends_on_request(document, action));
+        let varying =
+            documents(layers).filter(|document| depends_on_request(powers, document, action));
         Self {
             is_ordinary,
             groups,

@@ -15,14 +15,14 @@ use policy::{
     Verdict, evaluate,
 };
 
+use super::{
+    authorize::find_arn,
+    principal::{ISSUED, is_for_proven, is_for_temporary},
+    profile::Needed,
+    question::{Question, is_of_principal},
+};
 use crate::{
-    Accounts, Caller, EntityType, Error, Identity, Prepared, Principal,
-    authz::{
-        authorize::find_arn,
-        principal::{ISSUED, is_for_proven, is_for_temporary},
-        profile::Needed,
-        question::{Question, is_of_principal},
-    },
+    Accounts, Caller, EntityType, Error, Prepared, Principal, Reader,
     sts::{
         federation::possible_keys,
         origin,
@@ -48,7 +48,7 @@ pub struct CheckRequest {
 }
 
 impl CheckRequest {
-    fn target(&self, identity: &Identity, accounts: &Accounts) -> Result<Asked, Error> {
+    fn target(&self, identity: &dyn Reader, accounts: &Accounts) -> Result<Asked, Error> {
         let unknown =
             || Error::NoSuchEntity { noun: EntityType::Principal, name: self.principal.clone() };
         resolve(identity, accounts, &self.principal).ok_or_else(unknown)
@@ -82,7 +82,7 @@ impl CheckRequest {
 /// # Errors
 /// [`Error::NoSuchEntity`] when the principal names nobody in these accounts.
 pub fn check(
-    identity: &Identity,
+    identity: &dyn Reader,
     accounts: &Accounts,
     now: Timestamp,
     request: &CheckRequest,
@@ -98,7 +98,7 @@ pub fn check(
 /// # Errors
 /// As [`check`].
 pub fn verdict(
-    identity: &Identity,
+    identity: &dyn Reader,
     accounts: &Accounts,
     now: Timestamp,
     request: &CheckRequest,
@@ -131,7 +131,7 @@ pub fn verdict(
 /// # Errors
 /// As [`check`].
 pub fn explain(
-    identity: &Identity,
+    identity: &dyn Reader,
     accounts: &Accounts,
     now: Timestamp,
     request: &CheckRequest,
@@ -160,7 +160,7 @@ pub(crate) fn explain_own(layers: &Layers, request: &Request<'_>) -> Explanation
 
 /// The condition keys of a question about a principal, without the node's own.
 pub(crate) fn context_of(
-    identity: &Identity,
+    identity: &dyn Reader,
     now: Timestamp,
     caller: &Caller,
     session: Option<&SessionName>,
@@ -174,7 +174,7 @@ pub(crate) fn context_of(
 /// Adds the keys of a question about a named principal, as far as its policies need them.
 pub(crate) fn insert_named(
     context: &mut Context,
-    identity: &Identity,
+    identity: &dyn Reader,
     now: Timestamp,
     (caller, session): (&Caller, Option<&SessionName>),
     given: &[(String, Vec<String>)],
@@ -215,7 +215,7 @@ pub(crate) fn insert_named(
 /// A principal that is known only by its name may have signed in with any token.
 pub(crate) fn assume_claims_unknown(
     context: &mut Context,
-    identity: &Identity,
+    identity: &dyn Reader,
     caller: &Caller,
     needed: Needed<'_>,
 ) {
@@ -227,7 +227,7 @@ pub(crate) fn assume_claims_unknown(
 /// What no policy decides: a principal that must not act, and what a session of `GetSessionToken`
 /// cannot call.
 pub(crate) fn precluded(
-    identity: &Identity,
+    identity: &dyn Reader,
     caller: &Caller,
     context: &Context,
     action: &str,
@@ -301,7 +301,7 @@ pub(crate) fn is_derived(key: &str) -> bool {
 
 /// The account that a principal's ARN or unique id belongs to, if it exists here.
 pub fn principal_account(
-    identity: &Identity,
+    identity: &dyn Reader,
     accounts: &Accounts,
     principal: &str,
 ) -> Option<AccountId> {
@@ -310,7 +310,7 @@ pub fn principal_account(
 
 /// The account and the unique id of a principal by its ARN or unique id, if it exists here.
 pub fn principal_id(
-    identity: &Identity,
+    identity: &dyn Reader,
     accounts: &Accounts,
     principal: &str,
 ) -> Option<(AccountId, UniqueId)> {
@@ -329,13 +329,13 @@ pub(crate) struct Asked {
 }
 
 impl Asked {
-    pub(crate) fn can_act(&self, identity: &Identity) -> bool {
+    pub(crate) fn can_act(&self, identity: &dyn Reader) -> bool {
         !self.is_arn_contested && self.caller.check_can_act(identity).is_ok()
     }
 }
 
 /// Finds the principal with this ARN or unique id.
-pub(crate) fn resolve(identity: &Identity, accounts: &Accounts, text: &str) -> Option<Asked> {
+pub(crate) fn resolve(identity: &dyn Reader, accounts: &Accounts, text: &str) -> Option<Asked> {
     let (account, principal, session) = if let Ok(arn) = text.parse::<Arn>() {
         let account: AccountId = arn.account().parse().ok()?;
         if arn == Arn::iam(account, "root") {

@@ -14,12 +14,12 @@ use std::{
 use model::Timestamp;
 use policy::{Compiled, Layers, Request, Verdict};
 
+use super::{
+    effective::{PolicyRef, layers_until},
+    profile::Sources,
+};
 use crate::{
-    Caller, Identity,
-    authz::{
-        effective::{PolicyRef, layers_until},
-        profile::Sources,
-    },
+    Caller, Reader,
     iam::boundary,
     organizations::scp,
     state::{
@@ -27,7 +27,6 @@ use crate::{
         entity::Entity,
         field::{ATTACHMENT, MEMBERSHIP},
     },
-    undelete::twins,
 };
 
 /// The policies of a user or role that acts without a session's policies, prepared.
@@ -46,14 +45,14 @@ pub struct Prepared {
 impl Prepared {
     /// Those of a principal as they are; of a root user that no policy limits there are none. What
     /// its session says is not in them.
-    pub fn new(identity: &Identity, caller: &Caller) -> Option<Self> {
+    pub fn new(identity: &dyn Reader, caller: &Caller) -> Option<Self> {
         Self::among(identity, caller, Arc::new)
     }
 
     /// [`Self::new`], where `same` gives what the same policies already are to others:
     /// [`PolicySetInterner::same`].
     pub fn among(
-        identity: &Identity,
+        identity: &dyn Reader,
         caller: &Caller,
         same: impl FnOnce(Compiled) -> Arc<Compiled>,
     ) -> Option<Self> {
@@ -64,7 +63,7 @@ impl Prepared {
 
     /// Compiles `layers`, which are the caller's policies without those of its session.
     pub(crate) fn of_layers(
-        identity: &Identity,
+        identity: &dyn Reader,
         caller: &Caller,
         (layers, ends): (&Layers, Option<Timestamp>),
         same: impl FnOnce(Compiled) -> Arc<Compiled>,
@@ -80,11 +79,11 @@ impl Prepared {
 
     /// Whether the state's policies of its principal are still these. That they are not may be
     /// said too often.
-    pub fn stands(&self, identity: &Identity) -> bool {
+    pub fn stands(&self, identity: &dyn Reader) -> bool {
         self.is_unchanged(identity, self.at)
     }
 
-    pub(crate) fn is_unchanged(&self, identity: &Identity, since: u64) -> bool {
+    pub(crate) fn is_unchanged(&self, identity: &dyn Reader, since: u64) -> bool {
         let buckets = self.rests_on.as_deref();
         buckets.is_some_and(|buckets| !identity.changes().any_after(since, buckets))
     }
@@ -151,7 +150,7 @@ impl<T> Pool<T> {
 ///
 /// INVARIANT: whatever [`layers_until`] reads is of an entity that is here. A conflict about the
 /// name of a group or policy also counts, so those names are here too.
-fn rests_on(identity: &Identity, caller: &Caller) -> Option<Box<[Bucket]>> {
+fn rests_on(identity: &dyn Reader, caller: &Caller) -> Option<Box<[Bucket]>> {
     let guard_rails = scp::rest_on(identity, caller.account).into_iter().map(of_entity);
     let mut buckets: Vec<Bucket> = guard_rails.collect();
     if let Some(principal) = caller.entity() {
@@ -163,7 +162,7 @@ fn rests_on(identity: &Identity, caller: &Caller) -> Option<Box<[Bucket]>> {
 }
 
 /// What the policies of a user or role, its groups' and its boundary are read from.
-fn own_policies(identity: &Identity, principal: Entity) -> Option<Vec<Bucket>> {
+fn own_policies(identity: &dyn Reader, principal: Entity) -> Option<Vec<Bucket>> {
     let of_account = |id: &str| {
         let id = id.parse().ok()?;
         Some(Entity { account: principal.account, id })
@@ -185,7 +184,7 @@ fn own_policies(identity: &Identity, principal: Entity) -> Option<Vec<Bucket>> {
     for named in groups.iter().chain(&policies) {
         buckets.extend(identity.own_names(*named)?.iter().map(of_name));
         if identity.index().has_conflicts() && !identity.can_act(*named) {
-            twins::of(identity, *named).is_empty().then_some(())?;
+            identity.doubts().twins(identity, *named).is_empty().then_some(())?;
             buckets.push(SHARED_HEADS);
         }
     }

@@ -12,22 +12,24 @@ use model::{Timestamp, UniqueId};
 use policy::{Context, Document, DocumentKind, Layers, Source, SourceLabel, facts};
 use wire::v1;
 
+use super::principal::{Caller, Session};
 use crate::{
-    Identity, Read,
-    authz::principal::{Caller, Session},
+    Reader,
     iam::{
         boundary,
         policy::aws::AwsPolicy,
-        timed::{Link, Term, may_be_lost, may_be_permanent, term},
+        timed::{Link, may_be_lost},
     },
     organizations::scp,
     state::{
         entity::Entity,
-        field::{ATTACHMENT, DEFAULT_VERSION, INLINE_POLICY, MEMBERSHIP, NAME, POLICY_VERSION},
+        field::{
+            ATTACHMENT, DEFAULT_VERSION, INLINE_POLICY, MEMBERSHIP, NAME, POLICY_VERSION,
+            readings::{Term, Unanimous},
+        },
         index::deny_all,
     },
     sts::{delegation::session::limit, scoped},
-    undelete::twins,
 };
 
 /// What an attachment leads to.
@@ -54,7 +56,7 @@ impl PolicyRef {
     }
 
     /// Its ARN.
-    pub(crate) fn arn(&self, identity: &Identity) -> String {
+    pub(crate) fn arn(&self, identity: &dyn Reader) -> String {
         match self {
             Self::Managed(policy) => policy.arn(identity),
             Self::Customer(entity) => identity.face(*entity).arn.to_string(),
@@ -62,7 +64,7 @@ impl PolicyRef {
     }
 
     /// Its name.
-    pub(crate) fn name(&self, identity: &Identity) -> String {
+    pub(crate) fn name(&self, identity: &dyn Reader) -> String {
         match self {
             Self::Managed(policy) => policy.path_and_name(identity).1,
             Self::Customer(entity) => identity.face(*entity).name,
@@ -70,7 +72,7 @@ impl PolicyRef {
     }
 
     /// Its path.
-    pub(crate) fn path(&self, identity: &Identity) -> String {
+    pub(crate) fn path(&self, identity: &dyn Reader) -> String {
         match self {
             Self::Managed(policy) => policy.path_and_name(identity).0,
             Self::Customer(entity) => identity.face(*entity).path,
@@ -86,18 +88,18 @@ impl PolicyRef {
     }
 
     /// What it may say: each side of each default version that it may have.
-    pub(crate) fn documents(&self, identity: &Identity) -> Vec<Arc<Document>> {
+    pub(crate) fn documents(&self, identity: &dyn Reader) -> Vec<Arc<Document>> {
         self.source(identity, Certainty::May).alternatives
     }
 
     /// Returns the policy as it applies to a principal that has it attached.
-    pub(crate) fn as_attached(&self, identity: &Identity) -> Source {
+    pub(crate) fn as_attached(&self, identity: &dyn Reader) -> Source {
         self.source(identity, Certainty::Must)
     }
 
     /// The policy as it limits a session. One that is gone, or may be, denies everything: what it
     /// would have forbidden nobody knows.
-    fn limit(&self, identity: &Identity) -> Source {
+    fn limit(&self, identity: &dyn Reader) -> Source {
         let source = self.source(identity, Certainty::Must);
         if source.certain {
             return source;
@@ -107,7 +109,7 @@ impl PolicyRef {
     }
 
     /// The policy as it applies through an edge.
-    fn source(&self, identity: &Identity, edge: Certainty) -> Source {
+    fn source(&self, identity: &dyn Reader, edge: Certainty) -> Source {
         match self {
             Self::Managed(policy) => {
                 let source = policy.source(identity);
@@ -116,19 +118,14 @@ impl PolicyRef {
             Self::Customer(entity) => {
                 let label = SourceLabel::Managed { arn: self.arn(identity) };
                 let mut source = Source { label, certain: false, alternatives: Vec::new() };
-                let default = identity.read(&DEFAULT_VERSION, *entity);
+                let default = identity.narrow(&DEFAULT_VERSION, *entity);
                 let mut certain = edge.and(Certainty::of(identity.can_act(*entity)));
                 // INVARIANT: each default it may have is an alternative, so that all must allow.
-                for version in default.may() {
+                for version in &default.values {
                     let sides = identity.document(&POLICY_VERSION, *entity, &version.text);
                     certain = certain.and(add_sides(&mut source.alternatives, sides));
                 }
-                let decided = match &default {
-                    Read::Absent => false,
-                    Read::Known(_) => true,
-                    Read::Contested(sides) => sides.iter().all(Option::is_some),
-                };
-                source.certain = certain == Certainty::Must && decided;
+                source.certain = certain == Certainty::Must && default.is_certain;
                 source
             }
         }
@@ -162,8 +159,9 @@ fn add_sides(
     alternatives: &mut Vec<Arc<Document>>,
     sides: &[Option<Arc<crate::state::index::StoredDocument>>],
 ) -> Certainty {
-    alternatives.extend(sides.iter().flatten().map(|stored| Arc::clone(&stored.document)));
-    Certainty::of(!sides.is_empty() && sides.iter().all(Option::is_some))
+    let (versions, is_certain) = Unanimous::of_parsed(sides);
+    alternatives.extend(versions.map(|stored| Arc::clone(&stored.document)));
+    Certainty::of(is_certain)
 }
 
 /// The part of a membership or an attachment that applies.
@@ -184,17 +182,10 @@ impl Applies {
         if now.ms() < tenure.ends_ms { Self::Whole } else { Self::Denies }
     }
 
-    fn of(
-        identity: &Identity,
-        link: Link,
-        edge: &Read<v1::Tenure>,
-        grants: &mut Grants<'_>,
-    ) -> Self {
-        match term(edge) {
+    fn of(identity: &dyn Reader, link: Link, term: &Term, grants: &mut Grants<'_>) -> Self {
+        match term {
             Term::Permanent => Self::Whole,
-            Term::Until(_) if may_be_permanent(edge) && may_be_lost(identity, &link.key()) => {
-                Self::Denies
-            }
+            Term::Until(_) if may_be_lost(identity, &link.key()) => Self::Denies,
             Term::Until(tenure) => grants(link, tenure),
             Term::Never => Self::Denies,
         }
@@ -202,13 +193,13 @@ impl Applies {
 }
 
 /// Returns the layers that decide on a principal; `None` for a root user that no policy limits.
-pub(crate) fn layers(identity: &Identity, caller: &Caller, now: Timestamp) -> Option<Layers> {
+pub(crate) fn layers(identity: &dyn Reader, caller: &Caller, now: Timestamp) -> Option<Layers> {
     layers_with(identity, caller, &mut |_, tenure| Applies::at(now, tenure))
 }
 
 /// Returns the [`layers`] that hold until the first of the principal's grants ends, and that end.
 pub(crate) fn layers_until(
-    identity: &Identity,
+    identity: &dyn Reader,
     caller: &Caller,
 ) -> Option<(Layers, Option<Timestamp>)> {
     let mut ends = Vec::new();
@@ -239,7 +230,7 @@ pub(crate) fn over_grant_ends<T>(
 
 /// Returns the [`layers`] with a given rule for grants.
 pub(crate) fn layers_with(
-    identity: &Identity,
+    identity: &dyn Reader,
     caller: &Caller,
     grants: &mut Grants<'_>,
 ) -> Option<Layers> {
@@ -265,12 +256,12 @@ pub(crate) fn layers_with(
 
 /// Returns the groups that a user may be in.
 fn groups(
-    identity: &Identity,
+    identity: &dyn Reader,
     entity: Entity,
     grants: &mut Grants<'_>,
 ) -> Vec<(Entity, Certainty)> {
     let mut groups = Vec::new();
-    let stored = identity.read_all(&MEMBERSHIP, entity).into_iter();
+    let stored = identity.narrow_all(&MEMBERSHIP, entity).into_iter();
     let stored = stored.filter_map(|(id, edge)| Some((id.parse().ok()?, edge)));
     for (id, edge) in stored {
         let group = Entity { account: entity.account, id };
@@ -281,7 +272,9 @@ fn groups(
         let is_member = applies == Applies::Whole;
         let certain = Certainty::of(is_member && identity.can_act(group));
         groups.push((group, certain));
-        groups.extend(twins::of(identity, group).into_iter().map(|twin| (twin, Certainty::May)));
+        groups.extend(
+            identity.doubts().twins(identity, group).into_iter().map(|twin| (twin, Certainty::May)),
+        );
     }
     groups
 }
@@ -289,7 +282,7 @@ fn groups(
 /// Sets the condition keys of a principal's groups. A group counts as its policies would.
 pub(crate) fn insert_groups(
     context: &mut Context,
-    identity: &Identity,
+    identity: &dyn Reader,
     caller: &Caller,
     now: Timestamp,
 ) {
@@ -297,11 +290,11 @@ pub(crate) fn insert_groups(
     let (mut names, mut ids) = <([Vec<String>; 2], [Vec<String>; 2])>::default();
     let grants: &mut Grants<'_> = &mut |_, tenure| Applies::at(now, tenure);
     for (group, certainty) in groups(identity, entity, grants) {
-        let (name, is_open) = (identity.read(&NAME, group), certainty == Certainty::May);
+        let (name, is_open) = (identity.narrow(&NAME, group), certainty == Certainty::May);
         let ids = if is_open { &mut ids[1] } else { &mut ids[0] };
         ids.push(group.id.to_string());
-        let names = if is_open || name.must().is_none() { &mut names[1] } else { &mut names[0] };
-        names.extend(name.may().map(|name| name.text.clone()));
+        let names = if is_open || name.only().is_none() { &mut names[1] } else { &mut names[0] };
+        names.extend(name.values.into_iter().map(|name| name.text));
     }
     for (key, [certain, possible]) in [(facts::GROUPS, names), (facts::GROUP_IDS, ids)] {
         context.insert_partial(key, certain, possible);
@@ -322,13 +315,13 @@ pub(crate) fn everything() -> Source {
 }
 
 /// The policies of a group, for a question about the group itself.
-pub(crate) fn group_layers(identity: &Identity, group: Entity, now: Timestamp) -> Layers {
+pub(crate) fn group_layers(identity: &dyn Reader, group: Entity, now: Timestamp) -> Layers {
     group_layers_with(identity, group, &mut |_, tenure| Applies::at(now, tenure))
 }
 
 /// Returns [`group_layers`] with a given rule for grants.
 pub(crate) fn group_layers_with(
-    identity: &Identity,
+    identity: &dyn Reader,
     group: Entity,
     grants: &mut Grants<'_>,
 ) -> Layers {
@@ -339,7 +332,7 @@ pub(crate) fn group_layers_with(
 
 /// Every permissions boundary that a user or role may have; `None` if there is none. One whose
 /// policy is gone, or may be, allows nothing.
-fn boundary_layer(identity: &Identity, owner: Entity) -> Option<Vec<Source>> {
+fn boundary_layer(identity: &dyn Reader, owner: Entity) -> Option<Vec<Source>> {
     let limits = boundary::may_limit(identity, owner);
     let source = |policy: &Option<PolicyRef>| match policy {
         Some(policy) => policy.source(identity, Certainty::Must),
@@ -353,12 +346,12 @@ fn boundary_layer(identity: &Identity, owner: Entity) -> Option<Vec<Source>> {
 
 /// The policies of a user, group or role itself.
 fn own_sources(
-    identity: &Identity,
+    identity: &dyn Reader,
     (owner, certain): (Entity, Certainty),
     grants: &mut Grants<'_>,
     sources: &mut Vec<Source>,
 ) {
-    let stored = identity.read_all(&ATTACHMENT, owner).into_iter().filter_map(|(id, edge)| {
+    let stored = identity.narrow_all(&ATTACHMENT, owner).into_iter().filter_map(|(id, edge)| {
         let id = id.parse().ok()?;
         Some((PolicyRef::of(Entity { account: owner.account, id }), edge))
     });
@@ -368,7 +361,8 @@ fn own_sources(
         let edge = certain.and(Certainty::of(applies == Applies::Whole));
         if applies != Applies::Nothing {
             sources.push(policy.source(identity, edge));
-            let twins = policy.customer().into_iter().flat_map(|it| twins::of(identity, it));
+            let twins =
+                policy.customer().into_iter().flat_map(|it| identity.doubts().twins(identity, it));
             sources.extend(twins.map(|it| PolicyRef::of(it).source(identity, Certainty::May)));
         }
     }
@@ -390,7 +384,7 @@ fn own_sources(
 
 /// Returns the session policies, narrowed by any scope-down policies.
 pub(crate) fn session_layer(
-    identity: &Identity,
+    identity: &dyn Reader,
     caller: &Caller,
     session: &Session,
 ) -> Option<Vec<Source>> {
@@ -399,7 +393,11 @@ pub(crate) fn session_layer(
 
 /// The policies that were given when the session was made; `None` if there were none, which
 /// leaves a federated user without permissions.
-fn given_policies(identity: &Identity, caller: &Caller, session: &Session) -> Option<Vec<Source>> {
+fn given_policies(
+    identity: &dyn Reader,
+    caller: &Caller,
+    session: &Session,
+) -> Option<Vec<Source>> {
     let Session { policies, policy_ids, delegation, .. } = session;
     if let Some(delegation) = delegation {
         return Some(vec![limit(identity, delegation)]);

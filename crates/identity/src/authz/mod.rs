@@ -16,4 +16,5 @@ pub(crate) mod profile_cache;
 pub mod question;
 mod session_keys;
 pub mod simulate;
+pub(crate) mod summary;
 pub mod ways_in;

@@ -7,7 +7,8 @@
 use model::{AccountId, Timestamp};
 use policy::Context;
 
-use crate::{Identity, authz::profile::KeyGroups, organizations::organization};
+use super::profile::KeyGroups;
+use crate::{Reader, organizations::organization};
 
 pub(crate) const VIA_SERVICE: &str = "aws:viaawsservice";
 const RESOURCE_ACCOUNT: &str = "aws:resourceaccount";
@@ -25,7 +26,7 @@ pub(crate) struct NodeKeys<'a> {
 
 impl NodeKeys<'_> {
     /// Adds the keys of `groups` to `context`.
-    pub(crate) fn insert(self, context: &mut Context, identity: &Identity, groups: KeyGroups) {
+    pub(crate) fn insert(self, context: &mut Context, identity: &dyn Reader, groups: KeyGroups) {
         if groups.time {
             insert_time(context, self.now);
         }

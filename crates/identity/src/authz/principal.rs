@@ -15,7 +15,7 @@ use policy::{Context, Document, Privilege};
 use wire::v1;
 
 use crate::{
-    Authority, Error, Identity, KeyRing,
+    Authority, Error, KeyRing, Reader,
     console::session::ConsoleSession,
     credentials::{api_key, credential::find_key},
     iam::tag::Tag,
@@ -240,7 +240,7 @@ impl Caller {
     }
 
     /// The ARN as AWS shows it: for a role, the session's; for a federated user, its own.
-    pub fn arn(&self, identity: &Identity) -> Arn {
+    pub fn arn(&self, identity: &dyn Reader) -> Arn {
         if let Some(name) = self.federated_name() {
             return federated_user_arn(self.account, name);
         }
@@ -257,7 +257,7 @@ impl Caller {
     /// Refuses a principal that must not act, and an access key, be it the caller's or that which
     /// its session was made with, that may not be used. A call can wait between the moment its
     /// signature was checked and this one.
-    pub(crate) fn check_can_act(&self, identity: &Identity) -> Result<(), Error> {
+    pub(crate) fn check_can_act(&self, identity: &dyn Reader) -> Result<(), Error> {
         if self.is_disabled(identity) {
             return Err(Error::InvalidClientTokenId);
         }
@@ -284,7 +284,7 @@ impl Caller {
 
     /// Whether the access key that the caller, or its session, depends on is usable and is the
     /// principal's. Role sessions, certificates and nodes depend on none.
-    pub(crate) fn has_usable_key(&self, identity: &Identity) -> bool {
+    pub(crate) fn has_usable_key(&self, identity: &dyn Reader) -> bool {
         let key = match &self.credential {
             Credential::AccessKey(key) => Some(*key),
             Credential::ApiKey { .. } => return api_key::of_caller(identity, self).is_some(),
@@ -301,7 +301,7 @@ impl Caller {
     }
 
     /// Whether what was approved stands, if the caller is a delegate.
-    pub(crate) fn is_approved(&self, identity: &Identity) -> bool {
+    pub(crate) fn is_approved(&self, identity: &dyn Reader) -> bool {
         let delegation = self.session.as_ref().and_then(|session| session.delegation.as_ref());
         delegation.is_none_or(|delegation| stands(identity, self, delegation))
     }
@@ -310,7 +310,7 @@ impl Caller {
     /// policies say. AWS: "Permissions for GetSessionToken": nothing of IAM unless it was made with
     /// MFA, and of STS only `AssumeRole`, `GetCallerIdentity` and `GetScopedCredentials`.
     /// "Permissions for GetFederationToken": not `AssumeRole` either. A delegate cannot delegate.
-    pub(crate) fn check_may_call(&self, identity: &Identity, action: &str) -> Result<(), Error> {
+    pub(crate) fn check_may_call(&self, identity: &dyn Reader, action: &str) -> Result<(), Error> {
         if let Some(console) = self.console() {
             return console.check_may_call(action);
         }
@@ -421,7 +421,7 @@ pub(crate) fn insert_kind(context: &mut Context, account: AccountId, kind: &str)
 /// The context keys of the caller. Those of a second factor that the call itself brought stand.
 pub(crate) fn insert_principal(
     context: &mut Context,
-    identity: &Identity,
+    identity: &dyn Reader,
     caller: &Caller,
     now: Timestamp,
 ) {
@@ -457,7 +457,7 @@ pub(crate) fn insert_principal(
 /// session. The keys of its groups are left to the caller of this function.
 pub(super) fn insert_cached_principal<'a>(
     context: &mut Context,
-    identity: &Identity,
+    identity: &dyn Reader,
     (caller, now): (&Caller, Timestamp),
     cached: impl Iterator<Item = (&'a str, &'a policy::ContextValue)>,
 ) {
@@ -472,7 +472,7 @@ pub(super) fn insert_cached_principal<'a>(
 }
 
 /// Adds the keys of the caller's session, which replace those of its principal.
-fn insert_session(context: &mut Context, identity: &Identity, caller: &Caller, now: Timestamp) {
+fn insert_session(context: &mut Context, identity: &dyn Reader, caller: &Caller, now: Timestamp) {
     if let Some(session) = &caller.session {
         let Session { issued, tags, source_identity, second_factor, task, .. } = session;
         context.insert(ISSUED, issued.to_string());
@@ -492,7 +492,12 @@ fn insert_session(context: &mut Context, identity: &Identity, caller: &Caller, n
     }
 }
 
-fn insert_entity(context: &mut Context, identity: &Identity, entity: Entity, principal: Principal) {
+fn insert_entity(
+    context: &mut Context,
+    identity: &dyn Reader,
+    entity: Entity,
+    principal: Principal,
+) {
     match identity.arns(entity).as_slice() {
         [arn] => context.insert("aws:PrincipalArn", arn.to_string()),
         _ => context.insert_unknown("aws:PrincipalArn"),
@@ -500,7 +505,7 @@ fn insert_entity(context: &mut Context, identity: &Identity, entity: Entity, pri
     if let Principal::User(_) = principal {
         // Only a check reads the groups, because no record of a write's decision tracks them.
         context.assume_groups_unknown();
-        match identity.read(&NAME, entity).must() {
+        match identity.narrow(&NAME, entity).only() {
             Some(name) => context.insert("aws:username", &name.text),
             None => context.insert_unknown("aws:username"),
         }
@@ -511,7 +516,7 @@ fn insert_entity(context: &mut Context, identity: &Identity, entity: Entity, pri
 /// The context keys `PREFIX KEY` of an entity's tags; a contested tag is unknown.
 pub(crate) fn insert_tags(
     context: &mut Context,
-    identity: &Identity,
+    identity: &dyn Reader,
     entity: Entity,
     prefix: &str,
 ) {
@@ -522,11 +527,16 @@ pub(crate) fn insert_tags(
 
 /// Returns the key and the value of each of an entity's tags.
 pub(crate) fn tag_values(
-    identity: &Identity,
+    identity: &dyn Reader,
     entity: Entity,
 ) -> impl Iterator<Item = (String, policy::ContextValue)> {
-    identity.read_all(&TAG, entity).into_iter().map(|(fold, tag)| match tag.must() {
-        Some(tag) => (tag.key.clone(), policy::ContextValue::Known(vec![tag.value.clone()])),
+    identity.narrow_all(&TAG, entity).into_iter().map(|(fold, tag)| match tag {
+        Some(tag) => (tag.key, policy::ContextValue::Known(vec![tag.value])),
         None => (fold.into(), policy::ContextValue::Unknown),
     })
 }
+
+/// Stands for the operator while a batch is authorized. No service control policy binds it, because
+/// one that denies a member's root user would leave a locked-out account without a remedy. No node
+/// has this id, and no transaction stores it.
+pub(crate) const OPERATOR: Credential = Credential::Node(u32::MAX);

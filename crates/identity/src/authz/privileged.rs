@@ -10,7 +10,7 @@
 
 pub(crate) mod derived;
 
-use std::{collections::BTreeSet, sync::LazyLock};
+use std::{collections::BTreeSet, fmt, sync::LazyLock};
 
 use model::{AccountId, UniqueId, UniqueIdKind, fold};
 use policy::{
@@ -25,13 +25,12 @@ use super::{
     effective::{Applies, Grants, layers, layers_with},
 };
 use crate::{
-    COMMANDS, Ctx, Identity,
-    command::rules::Power,
-    merge::{
-        footprint::{depend_on, without_copying},
-        marker::Marker,
-        record::{keys_of, note_unprivileged},
+    Ctx, Reader,
+    call::{
+        decisions::{keys_of, note_unprivileged},
+        rules::{CommandRules, Power},
     },
+    facts::marker::Marker,
     state::{entity::Entity, field::TRUST_POLICY},
 };
 
@@ -39,44 +38,51 @@ pub(crate) const KEY: &str = "writ:userisprivileged";
 /// From this level, every node can recheck [`Probe::Control`].
 const CONTROL_LEVEL: u32 = 6;
 const ASSUME: &str = "sts:assumerole";
-/// The actions that have the key.
-pub(crate) const GUARDED: [&str; 7] = [
-    "iam:CreateAccessKey",
-    "iam:CreateLoginProfile",
-    "iam:DeactivateMFADevice",
-    "iam:DeleteAccessKey",
-    "iam:DeleteLoginProfile",
-    "iam:UpdateAccessKey",
-    "iam:UpdateLoginProfile",
-];
 
-// The actions of each power, separated by spaces. These lines add those that no command has.
-pub(crate) static TAKING: LazyLock<String> =
-    LazyLock::new(|| with(Power::TakesOver, "iam:PassRole"));
-pub(crate) static PREPARING: LazyLock<String> =
-    LazyLock::new(|| with(Power::Prepares, "sts:TagSession"));
-pub(crate) static EDITING: LazyLock<String> = LazyLock::new(|| {
-    with(Power::Edits, "writ:CreateRootLink writ:CreateJoinToken writ:CreateBackup")
-});
-static ADMINISTERING: LazyLock<String> = LazyLock::new(|| {
-    with(
-        Power::Administers,
-        "sts:AssumeRoot writ:CreateAccount writ:LoadManagedPolicies writ:RemoveNode \
-         writ:RotateKey writ:SetClusterProfile",
-    )
-});
+/// The actions of each [`Power`], separated by spaces.
+pub struct Powers {
+    pub(crate) taking: String,
+    pub(crate) preparing: String,
+    pub(crate) editing: String,
+    /// Each action that makes its holder privileged, folded. True marks one that also counts on the
+    /// holder's own user.
+    all: Vec<(String, bool)>,
+}
 
-/// Each action that makes its holder privileged, folded. True marks one that also counts on the
-/// holder's own user.
-static POWERS: LazyLock<Vec<(String, bool)>> = LazyLock::new(|| {
-    let lists = [(&TAKING, false), (&PREPARING, false), (&ADMINISTERING, false), (&EDITING, true)];
-    let all =
-        lists.into_iter().flat_map(|(list, is)| list.split(' ').map(move |it| (fold(it), is)));
-    // These two count by the roles that they lead to.
-    all.filter(|(action, _)| ![ASSUME, "sts:tagsession"].contains(&action.as_str())).collect()
-});
+impl Powers {
+    /// Adds the actions that no command has to those of the table of commands.
+    pub(crate) fn of(commands: &[&CommandRules]) -> Self {
+        let with = |power: Power, others: &str| {
+            let rows = commands.iter().filter(|row| row.power == power);
+            String::from_iter(rows.map(|row| row.policy_action() + " ")) + others
+        };
+        let taking = with(Power::TakesOver, "iam:PassRole");
+        let preparing = with(Power::Prepares, "sts:TagSession");
+        let editing =
+            with(Power::Edits, "writ:CreateRootLink writ:CreateJoinToken writ:CreateBackup");
+        let administering = with(
+            Power::Administers,
+            "sts:AssumeRoot writ:CreateAccount writ:LoadManagedPolicies writ:RemoveNode \
+             writ:RotateKey writ:SetClusterProfile",
+        );
+        let lists =
+            [(&taking, false), (&preparing, false), (&administering, false), (&editing, true)];
+        let all =
+            lists.into_iter().flat_map(|(list, is)| list.split(' ').map(move |it| (fold(it), is)));
+        // These two count by the roles that they lead to.
+        let all = all.filter(|(action, _)| ![ASSUME, "sts:tagsession"].contains(&action.as_str()));
+        Self { all: all.collect(), taking, preparing, editing }
+    }
+}
 
-/// The further actions of [`Probe::Control`], in the form of [`POWERS`].
+/// Blank, because every state has the same powers.
+impl fmt::Debug for Powers {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Powers")
+    }
+}
+
+/// The further actions of [`Probe::Control`], in the form of [`Powers::all`].
 static CONTROLLING: LazyLock<Vec<(String, bool)>> =
     LazyLock::new(|| Privilege::controlling_actions().map(|it| (it.to_owned(), false)).collect());
 
@@ -105,17 +111,17 @@ impl Probe {
 
     /// Returns true if a policy may make its holder privileged. The lines of `seen` are a user's
     /// name, and then the patterns of the roles that the holder was known to reach.
-    pub fn is_exceeded_by(self, document: &Document, seen: &str) -> bool {
+    pub fn is_exceeded_by(self, powers: &Powers, document: &Document, seen: &str) -> bool {
         let (name, known) = seen.split_once('\n').unwrap_or((seen, ""));
         let is_new = |pattern: &String| known.lines().all(|it| it != pattern);
         document.statements().iter().filter(|it| it.effect() == Effect::Allow).any(|it| {
-            self.finds_power(it, Some(name).filter(|name| !name.is_empty()))
+            self.finds_power(powers, it, Some(name).filter(|name| !name.is_empty()))
                 || it.is_about(ASSUME) && patterns(it, &Context::new()).iter().any(is_new)
         })
     }
 
-    fn finds_power(self, statement: &Statement, user_name: Option<&str>) -> bool {
-        has_power(statement, &POWERS, user_name)
+    fn finds_power(self, powers: &Powers, statement: &Statement, user_name: Option<&str>) -> bool {
+        has_power(statement, &powers.all, user_name)
             || match self {
                 Self::Commands => false,
                 Self::Control => {
@@ -128,23 +134,29 @@ impl Probe {
 
 /// Returns the key of a call on an entity, if the caller's policies read it.
 pub(crate) fn key(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     action: &str,
     entity: Entity,
 ) -> Option<(String, ContextValue)> {
-    GUARDED.contains(&action).then_some(())?;
-    without_copying(|| key_for(identity, &layers(identity, ctx.caller, ctx.now)?, action, entity))
+    is_guarded(identity, action).then_some(())?;
+    identity.without_copying(|| {
+        key_for(identity, &layers(identity, ctx.caller, ctx.now)?, action, entity)
+    })
+}
+
+fn is_guarded(identity: &dyn Reader, action: &str) -> bool {
+    identity.actions().guarded.iter().any(|it| it == action)
 }
 
 /// [`key`] for a caller with these policies.
 pub(crate) fn key_for(
-    identity: &Identity,
+    identity: &dyn Reader,
     layers: &Layers,
     action: &str,
     entity: Entity,
 ) -> Option<(String, ContextValue)> {
-    if !GUARDED.contains(&action) || keys_of(layers.sources(), action).all(|key| key != KEY) {
+    if !is_guarded(identity, action) || keys_of(layers.sources(), action).all(|key| key != KEY) {
         return None;
     }
     let reached = reached_unless_privileged(identity, entity, &mut |_, _| Applies::Whole);
@@ -161,7 +173,7 @@ pub(crate) fn role_patterns(layers: &Layers) -> Vec<String> {
 
 /// Returns an account's roles that match a pattern, or that need no `Allow` of the principal's.
 pub(crate) fn assumable_roles(
-    identity: &Identity,
+    identity: &dyn Reader,
     account: AccountId,
     principal: Entity,
     patterns: &[String],
@@ -200,20 +212,20 @@ pub fn trusted(account: AccountId, document: &Document, stored: &v1::Document) -
 }
 
 /// Makes the changes that could make a principal privileged doubt the running command.
-fn rely_on(identity: &Identity, entity @ Entity { account, id }: Entity, seen: String) {
+fn rely_on(identity: &dyn Reader, entity @ Entity { account, id }: Entity, seen: String) {
     let reached = identity.doubts().reach(identity.state(), entity).into_iter();
     let gains =
         reached.chain([id, UniqueId::root(account)]).filter_map(|id| Marker::Gains(id).id());
-    depend_on(Marker::NewRoles(account).id().filter(|_| seen.contains('\n')));
+    identity.depend_on(Marker::NewRoles(account).id().filter(|_| seen.contains('\n')));
     let is_known = identity.feature_level() >= CONTROL_LEVEL;
     let probe = if is_known { Probe::Control } else { Probe::Commands };
-    note_unprivileged(entity, (probe, seen), gains);
+    note_unprivileged(identity, entity, (probe, seen), gains);
 }
 
 /// Returns a user and the roles that it may reach, each with its lines for
 /// [`Probe::is_exceeded_by`]. Returns `None` if the user is privileged.
 fn reached_unless_privileged(
-    identity: &Identity,
+    identity: &dyn Reader,
     user: Entity,
     grants: &mut Grants<'_>,
 ) -> Option<Vec<(Entity, String)>> {
@@ -231,21 +243,22 @@ fn reached_unless_privileged(
 /// Returns a user's name, and the patterns of the roles that a user or role may assume. Returns
 /// `None` if its own policies make it privileged.
 fn own_powers(
-    identity: &Identity,
+    identity: &dyn Reader,
     entity @ Entity { account, id }: Entity,
     grants: &mut Grants<'_>,
 ) -> Option<(Option<String>, Vec<String>)> {
     let layers = layers_with(identity, &caller_of(account, principal_of(id)?), grants)?;
     let name = (id.kind() == Some(UniqueIdKind::User)).then(|| identity.face(entity).name);
     let (patterns, own_account) = (role_patterns(&layers), format!("arn:aws:iam::{account}:"));
-    let is_privileged = allows(&layers).any(|it| Probe::Control.finds_power(it, name.as_deref()))
+    let is_privileged = allows(&layers)
+        .any(|it| Probe::Control.finds_power(&identity.actions().powers, it, name.as_deref()))
         || patterns.iter().any(|pattern| !pattern.starts_with(&own_account));
     (!is_privileged).then_some((name, patterns))
 }
 
 /// Returns true if these policies make any holder privileged by themselves.
-pub(crate) fn has_powers(layers: &Layers) -> bool {
-    allows(layers).any(|statement| Probe::Control.finds_power(statement, Some("${holder}")))
+pub(crate) fn has_powers(powers: &Powers, layers: &Layers) -> bool {
+    allows(layers).any(|statement| Probe::Control.finds_power(powers, statement, Some("${holder}")))
 }
 
 fn has_power(statement: &Statement, powers: &[(String, bool)], user_name: Option<&str>) -> bool {
@@ -285,9 +298,4 @@ fn patterns(statement: &Statement, keys: &Context) -> Vec<String> {
         })
     });
     patterns
-}
-
-fn with(power: Power, others: &str) -> String {
-    let rows = COMMANDS.iter().filter(|row| row.power == power);
-    String::from_iter(rows.map(|row| row.policy_action() + " ")) + others
 }

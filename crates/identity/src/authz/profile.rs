@@ -12,16 +12,16 @@ use std::{
 use model::{AccountId, Credential, SessionName, Timestamp, UniqueId};
 use policy::{Context, Layers, Source, facts};
 
+use super::{
+    authorizer::{CallerSummary, Summaries},
+    check::{Asked, resolve},
+    effective::{insert_groups, layers_until},
+    node_keys::VIA_SERVICE,
+    principal::{FEDERATED_PROVIDER, insert_cached_principal, insert_principal},
+    question::is_open,
+};
 use crate::{
-    Accounts, Caller, Identity, PolicySetInterner, Prepared, Principal,
-    authz::{
-        authorizer::{CallerSummary, Summaries},
-        check::{Asked, resolve},
-        effective::{insert_groups, layers_until},
-        node_keys::VIA_SERVICE,
-        principal::{FEDERATED_PROVIDER, insert_cached_principal, insert_principal},
-        question::is_open,
-    },
+    Accounts, Caller, PolicySetInterner, Prepared, Principal, Reader,
     state::changes::{Bucket, ChangePosition, of_name},
     sts::{origin, web_identity::SUBJECT_KEYS},
 };
@@ -57,7 +57,7 @@ impl Profile {
     /// Reads the principal with this ARN or unique id. `interner` is called only for short uses,
     /// so it may take a lock.
     pub fn new<I: DerefMut<Target = PolicySetInterner>>(
-        identity: &Identity,
+        identity: &dyn Reader,
         accounts: &Accounts,
         name: &str,
         interner: impl Fn() -> I,
@@ -102,12 +102,16 @@ impl Profile {
 
     /// Returns true if the profile still describes `identity`. It can be false too often, and it is
     /// never true during a conflict about a name that the profile depends on.
-    pub fn is_current(&self, identity: &Identity) -> bool {
+    pub fn is_current(&self, identity: &dyn Reader) -> bool {
         self.is_unchanged(identity, ChangePosition(self.read_at))
     }
 
     /// Returns true if nothing that a current profile was read from has changed after `position`.
-    pub fn is_unchanged(&self, identity: &Identity, ChangePosition(since): ChangePosition) -> bool {
+    pub fn is_unchanged(
+        &self,
+        identity: &dyn Reader,
+        ChangePosition(since): ChangePosition,
+    ) -> bool {
         let changes = identity.changes();
         let policies = match self.policies.as_ref().or(self.timed_policies.as_deref()) {
             Some((prepared, _)) => prepared.is_unchanged(identity, since),
@@ -180,7 +184,7 @@ impl Sources {
         own.eq(other) && self.layers == *layers
     }
 
-    fn principal_keys(&self, identity: &Identity, caller: &Caller) -> Context {
+    fn principal_keys(&self, identity: &dyn Reader, caller: &Caller) -> Context {
         let (mut all, mut mentioned) = (Context::new(), Context::new());
         if self.groups.any {
             // Only a session's keys depend on the time.
@@ -263,7 +267,7 @@ impl Needed<'_> {
     pub(crate) fn insert_principal(
         self,
         context: &mut Context,
-        identity: &Identity,
+        identity: &dyn Reader,
         caller: &Caller,
         now: Timestamp,
     ) {

@@ -5,13 +5,17 @@
 
 use std::{fmt, panic::AssertUnwindSafe, sync::Arc};
 
-use crate::{Accounts, Identity, Profile};
+use crate::{Accounts, Profile, Reader};
 
 /// Keeps profiles between calls.
 pub trait ProfileCache: Send + Sync {
     /// Returns a profile that describes `identity`, for the principal with this ARN or unique id.
-    fn profile(&self, identity: &Identity, accounts: &Accounts, name: &str)
-    -> Option<Arc<Profile>>;
+    fn profile(
+        &self,
+        identity: &dyn Reader,
+        accounts: &Accounts,
+        name: &str,
+    ) -> Option<Arc<Profile>>;
 }
 
 /// A state's cache, if it has one.

@@ -21,20 +21,19 @@ use policy::{
 
 pub(crate) use self::omitted::is_open;
 pub use self::omitted::{is_of_credential, is_of_principal};
+use super::{
+    authorize::allowed,
+    check::{
+        Asked, assume_claims_unknown, explain_own, has_issue_time, implicit, insert_named,
+        precluded_for_session,
+    },
+    effective::{everything, layers, session_layer},
+    node_keys::NodeKeys,
+    profile::Needed,
+};
 pub use crate::authz::node_keys::account_in;
 use crate::{
-    Caller, Identity, Principal, Profile, RequestContext, ValidCaller,
-    authz::{
-        authorize::allowed,
-        check::{
-            Asked, assume_claims_unknown, explain_own, has_issue_time, implicit, insert_named,
-            precluded_for_session,
-        },
-        effective::{everything, layers, session_layer},
-        node_keys::NodeKeys,
-        profile::Needed,
-    },
-    iam::boundary,
+    Caller, Principal, Profile, Reader, RequestContext, ValidCaller, iam::boundary,
     sts::federation::possible_keys,
 };
 
@@ -97,7 +96,7 @@ impl<'a> Question<'a> {
     }
 
     /// Returns the verdict of the compiled policies.
-    pub fn verdict(&self, identity: &Identity, profile: &Profile) -> Verdict {
+    pub fn verdict(&self, identity: &dyn Reader, profile: &Profile) -> Verdict {
         let decision = self.compiled(identity, profile, |policies, _, request| Decision {
             verdict: policies.verdict(request),
             statements: Vec::new(),
@@ -107,12 +106,12 @@ impl<'a> Question<'a> {
     }
 
     /// Returns the verdict of the compiled policies, with the deciding statements.
-    pub fn decision(&self, identity: &Identity, profile: &Profile) -> Decision {
+    pub fn decision(&self, identity: &dyn Reader, profile: &Profile) -> Decision {
         self.compiled(identity, profile, |policies, base, request| policies.decision(base, request))
     }
 
     /// Runs the interpreter on the current state, and explains its decision.
-    pub fn explain(&self, identity: &Identity, profile: &Profile) -> Explanation {
+    pub fn explain(&self, identity: &dyn Reader, profile: &Profile) -> Explanation {
         let asked = profile.asked();
         if profile.can_act {
             return self.interpret(identity, &asked, trust::explained, explain_own);
@@ -124,7 +123,7 @@ impl<'a> Question<'a> {
 
     fn compiled(
         &self,
-        identity: &Identity,
+        identity: &dyn Reader,
         profile: &Profile,
         decide: impl FnOnce(&Extended<'_>, &Layers, &Request<'_>) -> Decision,
     ) -> Decision {
@@ -154,7 +153,7 @@ impl<'a> Question<'a> {
     /// Reads all layers and passes them to `decide`. `bare` wraps a decision that needs no policy.
     pub(crate) fn interpret<T>(
         &self,
-        identity: &Identity,
+        identity: &dyn Reader,
         asked: &Asked,
         bare: fn(Decision) -> T,
         decide: fn(&Layers, &Request<'_>) -> T,
@@ -189,7 +188,7 @@ impl<'a> Question<'a> {
 
     pub(crate) fn context(
         &self,
-        identity: &Identity,
+        identity: &dyn Reader,
         asked: &Asked,
         needed: Needed<'_>,
     ) -> Context {
@@ -228,7 +227,7 @@ impl<'a> Question<'a> {
     }
 
     /// Returns the ARN under which the credential acts.
-    pub fn principal_arn(&self, identity: &Identity) -> Option<String> {
+    pub fn principal_arn(&self, identity: &dyn Reader) -> Option<String> {
         let own = self.credential?.arn(identity);
         Some(match self.session_name.zip(own.rsplit_once('/')) {
             Some((name, (role, _))) => format!("{role}/{name}"),
@@ -239,7 +238,7 @@ impl<'a> Question<'a> {
     fn insert_credential(
         &self,
         context: &mut Context,
-        identity: &Identity,
+        identity: &dyn Reader,
         caller: &Caller,
         needed: Needed<'_>,
     ) {
@@ -264,7 +263,7 @@ impl<'a> Question<'a> {
     /// Returns the decision if no policy can change it.
     fn without_policies(
         &self,
-        identity: &Identity,
+        identity: &dyn Reader,
         asked: &Asked,
         context: &Context,
     ) -> Option<Decision> {
@@ -273,7 +272,12 @@ impl<'a> Question<'a> {
     }
 
     /// Denies a credential that is not current, and an action that its session can never call.
-    fn precluded(&self, identity: &Identity, asked: &Asked, context: &Context) -> Option<Decision> {
+    fn precluded(
+        &self,
+        identity: &dyn Reader,
+        asked: &Asked,
+        context: &Context,
+    ) -> Option<Decision> {
         let Some(credential) = self.credential else {
             return precluded_for_session(&asked.caller, context, self.action);
         };
@@ -287,7 +291,7 @@ impl<'a> Question<'a> {
             .then(|| implicit(Layer::Session))
     }
 
-    fn session_layer(&self, identity: &Identity, asked: &Asked) -> Option<Vec<Source>> {
+    fn session_layer(&self, identity: &dyn Reader, asked: &Asked) -> Option<Vec<Source>> {
         match self.caller() {
             Some(caller) => session_layer(identity, caller, caller.session.as_ref()?),
             // The policies of a named session are unknown. An empty layer allows nothing.
@@ -297,7 +301,7 @@ impl<'a> Question<'a> {
 
     fn resource_layer(
         &self,
-        identity: &Identity,
+        identity: &dyn Reader,
         asked: &Asked,
         context: &Context,
     ) -> Option<ResourceLayer> {
@@ -312,7 +316,7 @@ impl<'a> Question<'a> {
     /// Returns the resource's layer, even if it cannot change the decision.
     fn resource_side(
         &self,
-        identity: &Identity,
+        identity: &dyn Reader,
         asked: &Asked,
         context: &Context,
     ) -> ResourceLayer {

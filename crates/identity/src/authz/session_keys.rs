@@ -5,14 +5,14 @@ use model::{Timestamp, fold};
 use policy::{Context, ContextValue};
 
 use super::{check::is_derived, principal::insert_principal};
-use crate::{Caller, Identity, Session};
+use crate::{Caller, Reader, Session};
 
 impl Caller {
     /// Returns the condition keys with which a check on [`Caller::unique_id`] allows no more than a
     /// check on the credential. Returns `None` if keys cannot express the session's limits.
     pub fn session_keys(
         &self,
-        identity: &Identity,
+        identity: &dyn Reader,
         now: Timestamp,
     ) -> Option<Vec<(String, Vec<String>)>> {
         let Some(Session { policies, policy_ids, scope_policies, tags, delegation, task, .. }) =

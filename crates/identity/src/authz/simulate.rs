@@ -23,15 +23,15 @@ use policy::{
 
 use self::resource::{StoredTrust, resource_layer};
 pub use self::{caller::CallerArn, exclusion::Excluded};
+use super::{
+    authorize::{allowed, demand, demand_entity, find_arn},
+    check::{context_of, precluded, principal_of},
+    effective::{group_layers, layers},
+    node_keys::{NodeKeys, insert_time},
+    profile::KeyGroups,
+};
 use crate::{
-    Caller, Ctx, EntityType, Error, Identity, Listing, Page, Principal, SimulationFault,
-    authz::{
-        authorize::{allowed, demand, demand_entity, find_arn},
-        check::{context_of, precluded, principal_of},
-        effective::{group_layers, layers},
-        node_keys::{NodeKeys, insert_time},
-        profile::KeyGroups,
-    },
+    Caller, Ctx, EntityType, Error, Listing, Page, Principal, Reader, SimulationFault,
     state::entity::Entity,
 };
 
@@ -193,7 +193,7 @@ fn keys(layers: &Layers) -> BTreeMap<String, String> {
 }
 
 fn scene(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     subject: Subject,
     simulation: &Simulation,
@@ -284,7 +284,7 @@ fn account_of(resource: &str) -> Option<AccountId> {
     resource.parse::<Arn>().ok()?.account().parse().ok()
 }
 
-fn subject_layers(identity: &Identity, subject: &Subject, now: Timestamp) -> Layers {
+fn subject_layers(identity: &dyn Reader, subject: &Subject, now: Timestamp) -> Layers {
     match subject {
         Subject::Nobody => Layers::default(),
         Subject::Group(group) => group_layers(identity, *group, now),
@@ -296,7 +296,7 @@ impl Subject {
     /// Adds the node's keys for a real principal. A simulation may replace them, as at AWS.
     fn complete(
         &self,
-        identity: &Identity,
+        identity: &dyn Reader,
         given: &Context,
         now: Timestamp,
         (resource, owner): (&str, Option<AccountId>),
@@ -314,7 +314,7 @@ impl Subject {
 }
 
 impl Scene {
-    fn decide(&mut self, identity: &Identity, action: &str, resource: &str) -> Simulated {
+    fn decide(&mut self, identity: &dyn Reader, action: &str, resource: &str) -> Simulated {
         if let (Some(layer), Some(owner)) = (&mut self.layers.resource, self.owner) {
             layer.owner = account_of(resource).unwrap_or(owner);
         }
@@ -379,7 +379,7 @@ impl Scene {
         matched.into_iter().filter_map(place).collect()
     }
 
-    fn run(mut self, identity: &Identity, simulation: &Simulation) -> Listing<Simulated> {
+    fn run(mut self, identity: &dyn Reader, simulation: &Simulation) -> Listing<Simulated> {
         let Simulation { actions, resources, page, .. } = simulation;
         let all = ["*".to_owned()];
         let resources = if resources.is_empty() { &all } else { resources.as_slice() };
@@ -395,7 +395,7 @@ impl Scene {
 }
 
 pub(crate) fn custom(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     simulation: &Simulation,
 ) -> Result<Listing<Simulated>, Error> {
@@ -405,7 +405,7 @@ pub(crate) fn custom(
 }
 
 pub(crate) fn principal(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     SimulatePrincipal { source, simulation, excluded }: &SimulatePrincipal,
 ) -> Result<Listing<Simulated>, Error> {
@@ -415,7 +415,7 @@ pub(crate) fn principal(
 }
 
 pub(crate) fn keys_of_policies(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     KeysOfPolicies { policies }: &KeysOfPolicies,
 ) -> Result<Vec<String>, Error> {
@@ -425,7 +425,7 @@ pub(crate) fn keys_of_policies(
 }
 
 pub(crate) fn keys_of_principal(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     KeysOfPrincipal { source, policies }: &KeysOfPrincipal,
 ) -> Result<Vec<String>, Error> {
@@ -439,7 +439,7 @@ pub(crate) fn keys_of_principal(
 
 /// Authorizes a call on the user, group or role of an ARN, and finds it in the caller's account.
 fn find_subject(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     action: &str,
     source: &Arn,
@@ -460,7 +460,7 @@ fn find_subject(
         .map_or(Subject::Group(entity), |p| Subject::Principal(Box::new(caller(p)))))
 }
 
-fn find_source(identity: &Identity, source: &Arn) -> Option<Entity> {
+fn find_source(identity: &dyn Reader, source: &Arn) -> Option<Entity> {
     if let Some((entity, session)) = find_arn(identity, source) {
         return session.is_none().then_some(entity);
     }

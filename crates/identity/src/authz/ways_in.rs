@@ -8,7 +8,7 @@ use policy::analysis::TOKEN_ACTIONS;
 
 use super::{access::caller_of, check::principal_of};
 use crate::{
-    Caller, Identity,
+    Caller, Reader,
     credentials::api_key,
     directory::{UserKey, find_user},
     sts::web_identity::bearer::{Mapping, users, visitor},
@@ -87,7 +87,7 @@ impl WayIn {
     ];
 
     /// Returns the way of a caller that has an access key, an API key or a session.
-    pub fn of(identity: &Identity, caller: &Caller) -> Self {
+    pub fn of(identity: &dyn Reader, caller: &Caller) -> Self {
         match (api_key::of_caller(identity, caller), &caller.session) {
             (Some(key), _) => Self::of_api_key(&key.service),
             (None, Some(session)) if session.console.is_some() => Self::Password,
@@ -193,7 +193,7 @@ impl Opening {
     /// Returns the principal of a caller without any credential.
     pub(crate) fn stranger(
         &self,
-        identity: &Identity,
+        identity: &dyn Reader,
         (account, now): (AccountId, Timestamp),
     ) -> Option<Caller> {
         let role = self.role().filter(|_| self.is_in(account));
@@ -208,7 +208,7 @@ impl Opening {
     /// policy may still refuse the caller.
     pub(crate) fn principal_for(
         &self,
-        identity: &Identity,
+        identity: &dyn Reader,
         (account, now): (AccountId, Timestamp),
         key: &UserKey,
     ) -> Option<Caller> {

@@ -4,6 +4,7 @@ use policy::{Context, ContextValue, analysis::Example};
 
 use super::build::parse;
 use crate::{
+    call::rules::Parameters,
     credentials::service_credential::{AgeDays, CreateServiceCredential},
     iam::{
         tag::Tag,
@@ -11,15 +12,6 @@ use crate::{
     },
     sts::session_tags::SessionTags,
 };
-
-/// The condition keys of some parameters.
-#[derive(Debug)]
-pub(crate) struct Parameters {
-    /// Their prefixes, in lower case.
-    pub(crate) keys: &'static [&'static str],
-    /// A `Condition` element that holds for the values which a call can have.
-    pub(crate) bounds: &'static str,
-}
 
 const SECONDS: &str = "writ:grantdurationseconds";
 const DAYS: &str = "iam:servicespecificcredentialagedays";
@@ -38,12 +30,6 @@ pub(crate) const AGE: Parameters = Parameters {
         "NumericLessThanEquals": {"iam:ServiceSpecificCredentialAgeDays": 36600}}"#,
 };
 pub(crate) const TAGS: Parameters = Parameters { keys: &[TAG, TAG_KEYS, TRANSITIVE], bounds: "{}" };
-
-impl Parameters {
-    pub(crate) fn has(&self, key: &str) -> bool {
-        self.keys.iter().any(|prefix| key.starts_with(prefix))
-    }
-}
 
 pub(crate) fn duration(grant: &mut Grant, keys: &Context) {
     let chosen = number(keys, SECONDS).and_then(|secs| GrantDuration::new(secs).ok());

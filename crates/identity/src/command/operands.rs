@@ -4,7 +4,7 @@ use model::{AccountId, UniqueId, UniqueIdKind};
 use policy::{Document, DocumentKind, Principal};
 
 use crate::{
-    EntityName, Identity, NameKey, Rename,
+    EntityName, Merged, NameKey, Rename,
     authz::authorize::find_arn,
     iam::{
         attachment::Edge, group::Membership, policy::PolicyArn, role::CreateRole, timed::Subject,
@@ -26,7 +26,7 @@ pub(crate) enum Operand<'a> {
 
 impl Operand<'_> {
     /// Returns the entities that it may stand for.
-    pub(crate) fn find(&self, identity: &Identity, account: AccountId) -> Vec<Entity> {
+    pub(crate) fn find(&self, identity: &dyn Merged, account: AccountId) -> Vec<Entity> {
         let (index, own) = (identity.index(), |id| Entity { account, id });
         match self {
             Self::Name(kind, name) => {

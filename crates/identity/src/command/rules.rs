@@ -3,66 +3,14 @@
 //! **Invariants.** No column has a default, and no other module classifies commands.
 
 use model::UserName;
-use wire::v1::BinCause;
 
-use super::{choices::Parameters, operands::Operand};
-use crate::{Password, iam::timed::Subject, merge::missed::removal::Removal};
-
-/// The actions that the command's function demands.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Demands {
-    /// The IAM action of the same name.
-    Iam,
-    IamAndPassRole,
-    /// Also `iam:CreateAccessKey`, if it writes an API key for operations.
-    IamAndAccessKey,
-    Sts,
-    Organizations(&'static str),
-    /// The actions of other commands, a `writ:` action, or none.
-    Others,
-}
-
-/// The part that the command's action plays in an escalation. Any power makes its holder
-/// [privileged](crate::authz::privileged).
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[expect(clippy::enum_variant_names, reason = "the table names the variants without their type")]
-pub(crate) enum Power {
-    NoPower,
-    /// It takes over a principal.
-    TakesOver,
-    /// It only prepares a takeover or an edit.
-    Prepares,
-    /// It changes access, or controls the cluster.
-    Edits,
-    /// It administers sign-ins, other accounts or the cluster. The search does not try it.
-    Administers,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Effect {
-    /// It usually takes access away. Such writes of a removed node are listed first.
-    Revokes,
-    Changes,
-}
-
-/// The origin of the values that a command writes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[expect(clippy::enum_variant_names, reason = "the table names the variants without their type")]
-pub(crate) enum Values {
-    /// The caller sends each one, so an equal stored value does not make it a copy.
-    SendsValues,
-    /// It may write a stored value again without the permission to set it. A call that is a removal
-    /// still restates.
-    MayCopy,
-    /// An administrator chooses them among the sides of a conflict.
-    Resolves,
-    /// They mean the same as the stored ones.
-    Reencrypts,
-}
-
-/// The label of the command's removals in the bin. The table calls `Revocation` `Final`, because no
-/// undelete brings such a part back.
-pub(crate) type Bin = BinCause;
+use super::operands::Operand;
+use crate::{
+    Password,
+    call::rules::{Bin, CommandRules, Demands, Effect, Mark, Parameters, Power, Values},
+    iam::timed::Subject,
+    merge::missed::removal::Removal,
+};
 
 /// The secret in a call of the AWS API, which the shell hashes ahead or throttles.
 #[derive(Debug)]
@@ -151,83 +99,41 @@ pub(super) struct Readers<P>(
     pub(super) Search<P>,
 );
 
-/// The answers of one row that hold for all parameters.
-#[derive(Debug)]
-#[non_exhaustive]
-pub struct CommandRules {
-    /// The name of the variant.
-    pub name: &'static str,
-    /// True if a preview of access covers it.
-    pub has_preview: bool,
-    /// True if it tries a password.
-    pub guesses_password: bool,
-    /// True if it tries an MFA code.
-    pub guesses_code: bool,
-    /// True if the search for escalations runs it.
-    pub is_move: bool,
-    pub(crate) parameters: Option<&'static Parameters>,
-    pub(crate) has_link: bool,
-    pub(crate) demands: Demands,
-    pub(crate) power: Power,
-    pub(crate) values: Values,
-    pub(crate) bin: Bin,
-    pub(crate) effect: Effect,
-    pub(crate) has_passwords: bool,
-    pub(crate) adds_link: bool,
-    pub(crate) previews_links: bool,
-}
-
-impl CommandRules {
-    pub(super) const fn new<P>(
-        name: &'static str,
-        (demands, power, effect, values, bin): (Demands, Power, Effect, Values, Bin),
-        Readers(secret, link, operands, _, search): &Readers<P>,
-    ) -> Self {
-        assert!(
-            !matches!(demands, Demands::Others) || matches!(power, Power::NoPower),
-            "a power belongs to the command's own action"
-        );
-        Self {
-            name,
-            demands,
-            power,
-            effect,
-            values,
-            bin,
-            is_move: matches!(search, Search::Move | Search::MoveWith(..)),
-            parameters: if let Search::MoveWith(it, _) = search { Some(*it) } else { None },
-            has_link: !matches!(link, Link::NoLink),
-            has_preview: !matches!(operands, Operands::NoPreview),
-            previews_links: matches!(operands, Operands::PreviewWithLinks(_)),
-            guesses_password: matches!(secret, Secret::OwnPasswords(_)),
-            guesses_code: matches!(secret, Secret::MfaCode),
-            has_passwords: matches!(secret, Secret::NewPassword(_) | Secret::OwnPasswords(_)),
-            adds_link: matches!(link, Link::Links(_)),
-        }
-    }
-
-    /// Returns true if it usually takes access away.
-    pub fn revokes(&self) -> bool {
-        self.effect == Effect::Revokes
-    }
-
-    /// Returns the action by which policies know it.
-    pub(crate) fn policy_action(&self) -> String {
-        match self.demands {
-            Demands::Organizations(name) => format!("organizations:{name}"),
-            Demands::Sts => format!("sts:{}", self.name),
-            Demands::Iam | Demands::IamAndPassRole | Demands::IamAndAccessKey | Demands::Others => {
-                format!("iam:{}", self.name)
-            }
-        }
+pub(super) const fn of_row<P>(
+    name: &'static str,
+    marks: &'static [Mark],
+    (demands, power, effect, values, bin): (Demands, Power, Effect, Values, Bin),
+    Readers(secret, link, operands, _, search): &Readers<P>,
+) -> CommandRules {
+    assert!(
+        !matches!(demands, Demands::Others) || matches!(power, Power::NoPower),
+        "a power belongs to the command's own action"
+    );
+    CommandRules {
+        name,
+        marks,
+        demands,
+        power,
+        effect,
+        values,
+        bin,
+        is_move: matches!(search, Search::Move | Search::MoveWith(..)),
+        parameters: if let Search::MoveWith(it, _) = search { Some(*it) } else { None },
+        has_link: !matches!(link, Link::NoLink),
+        has_preview: !matches!(operands, Operands::NoPreview),
+        previews_links: matches!(operands, Operands::PreviewWithLinks(_)),
+        guesses_password: matches!(secret, Secret::OwnPasswords(_)),
+        guesses_code: matches!(secret, Secret::MfaCode),
+        has_passwords: matches!(secret, Secret::NewPassword(_) | Secret::OwnPasswords(_)),
+        adds_link: matches!(link, Link::Links(_)),
     }
 }
 
 macro_rules! commands {
     ($(
-        $name:ident($parameters:ty) => $run:path, $demands:expr, $power:expr, $effect:expr,
-        $values:expr, $bin:expr, $secret:expr, $link:expr, $operands:expr, $removal:expr,
-        $search:expr;
+        $name:ident($parameters:ty) => $run:path, $demands:expr, $power:expr,
+        $marks:expr, $effect:expr, $values:expr, $bin:expr, $secret:expr, $link:expr,
+        $operands:expr, $removal:expr, $search:expr;
     )*) => {
         /// A writing action of IAM, one of STS that uses up a code, or one of Writ's own.
         #[derive(Clone, Debug, PartialEq, Eq)]
@@ -248,8 +154,9 @@ macro_rules! commands {
 
                 pub(in super::super) const READERS: Readers<$parameters> =
                     Readers($secret, $link, $operands, $removal, $search);
-                pub(in super::super) static RULES: CommandRules = CommandRules::new(
-                    stringify!($name), ($demands, $power, $effect, $values, $bin), &READERS,
+                pub(in super::super) static RULES: CommandRules = of_row(
+                    stringify!($name), &$marks, ($demands, $power, $effect, $values, $bin),
+                    &READERS,
                 );
             }
         )*}
@@ -263,7 +170,7 @@ macro_rules! commands {
 
             pub(super) fn run(
                 &self,
-                identity: &$crate::Identity,
+                identity: &dyn $crate::Merged,
                 ctx: &$crate::Ctx<'_>,
             ) -> Result<$crate::Outcome, $crate::Error> {
                 match self { $(Self::$name(it) => $run(identity, ctx, it),)* }

@@ -8,12 +8,12 @@ use model::{AccountId, Arn, Key, KeyRef, UniqueId, UniqueIdKind};
 use wire::v1;
 
 use crate::{
-    Caller, Ctx, Error, Identity, Outcome, Reply,
+    Caller, Ctx, Error, Outcome, Reader, Reply,
     authz::authorize::{Extra, demand},
+    call::writes::Writes,
     credentials::mfa_device,
-    merge::{footprint, marker::Marker},
+    facts::marker::Marker,
     state::{
-        Writes,
         entity::Entity,
         field::{ACCOUNT_PROPERTY, NAME},
     },
@@ -30,13 +30,13 @@ pub(crate) const ACTIONS: [&str; 3] =
 ///
 /// # Errors
 /// When the caller lacks `iam:GetAccountPasswordPolicy`.
-pub fn get(identity: &Identity, ctx: &Ctx<'_>) -> Result<bool, Error> {
+pub fn get(identity: &dyn Reader, ctx: &Ctx<'_>) -> Result<bool, Error> {
     demand(identity, ctx, "iam:GetAccountPasswordPolicy", "*", &Extra::new())?;
     Ok(!is_optional(identity, ctx.caller.account))
 }
 
 pub(crate) fn set(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     is_required: &bool,
 ) -> Result<Outcome, Error> {
@@ -51,15 +51,15 @@ pub(crate) fn set(
 }
 
 /// Returns true unless the account may require MFA. The running command then depends on that.
-pub(crate) fn is_optional(identity: &Identity, account: AccountId) -> bool {
+pub(crate) fn is_optional(identity: &dyn Reader, account: AccountId) -> bool {
     let root = Entity { account, id: UniqueId::root(account) };
-    let is_optional = !identity.read_of(&ACCOUNT_PROPERTY, root, PROPERTY).is_possible();
-    footprint::depend_on(Marker::OptionalMfa(account).id().filter(|_| is_optional));
+    let is_optional = identity.narrow_of(&ACCOUNT_PROPERTY, root, PROPERTY) == Ok(None);
+    identity.depend_on(Marker::OptionalMfa(account).id().filter(|_| is_optional));
     is_optional
 }
 
 /// Returns the serial number of a device that the caller has created and never enabled.
-pub fn abandoned_device(identity: &Identity, caller: &Caller, name: &str) -> Option<Arn> {
+pub fn abandoned_device(identity: &dyn Reader, caller: &Caller, name: &str) -> Option<Arn> {
     let device = identity.find(caller.account, UniqueIdKind::MfaDevice, name)?;
     let [creation] = identity.slot(&NAME.key(device.account, device.id)) else { return None };
     let is_own = creation.meta.call.author.principal == caller.author().principal;
@@ -75,7 +75,7 @@ pub(crate) fn is_slot(key: &[u8]) -> bool {
 
 /// Returns true for an enrolment's call on its own user, or on a device that is named after it.
 pub(crate) fn is_own(
-    identity: &Identity,
+    identity: &dyn Reader,
     caller: &Caller,
     (action, resource): (&str, &str),
 ) -> bool {

@@ -5,25 +5,25 @@ use wire::v1;
 
 use super::Purpose;
 use crate::{
-    Error, Identity, KeyRing,
+    Error, KeyRing, Reader,
     state::{entity::Entity, field::OIDC_CLIENT_ID},
     sts::web_identity::{KeySource, Voucher, check_hosts},
 };
 
 /// Returns the uncontested client ids of an account's provider; none if it has no such provider.
 pub fn client_ids(
-    identity: &Identity,
+    identity: &dyn Reader,
     account: AccountId,
     issuer: &OidcProviderName,
 ) -> Vec<String> {
     let provider = provider(identity, account, issuer).into_iter();
-    let ids = provider.flat_map(|provider| identity.read_all(&OIDC_CLIENT_ID, provider));
-    ids.filter(|(_, read)| read.must().is_some()).map(|(id, _)| id.into()).collect()
+    let ids = provider.flat_map(|provider| identity.narrow_all(&OIDC_CLIENT_ID, provider));
+    ids.filter(|(_, client)| client.is_some()).map(|(id, _)| id.into()).collect()
 }
 
 /// Whether a CA or the provider's thumbprints identify the host that sent a response.
 pub fn trusts_host(
-    identity: &Identity,
+    identity: &dyn Reader,
     account: AccountId,
     issuer: &OidcProviderName,
     host: Voucher,
@@ -49,7 +49,11 @@ pub fn open_flow(keys: &KeyRing, token: &str, now: Timestamp) -> Option<v1::Oidc
     Purpose::OidcFlow.open(keys, token).filter(|flow: &v1::OidcFlow| now.ms() < flow.expires_ms)
 }
 
-fn provider(identity: &Identity, account: AccountId, issuer: &OidcProviderName) -> Option<Entity> {
+fn provider(
+    identity: &dyn Reader,
+    account: AccountId,
+    issuer: &OidcProviderName,
+) -> Option<Entity> {
     let found = identity.find_by_spelling(account, UniqueIdKind::OidcProvider, issuer.as_str());
     found.filter(|provider| identity.can_act(*provider))
 }

@@ -7,22 +7,23 @@ use std::cmp::Reverse;
 use wire::v1;
 
 use crate::{
-    Identity,
-    state::{Writes, entity::Entity, field::RECENT_SIGN_INS},
+    Reader,
+    call::writes::Writes,
+    state::{entity::Entity, field::RECENT_SIGN_INS},
 };
 
 const SIGN_INS_MAX: usize = 10;
 
 /// Returns the last sign-ins at all writers, the newest first.
-pub(crate) fn of(identity: &Identity, owner: Entity) -> Vec<v1::RecentSignIn> {
-    let slots = identity.read_all(&RECENT_SIGN_INS, owner);
+pub(crate) fn of(identity: &dyn Reader, owner: Entity) -> Vec<v1::RecentSignIn> {
+    let slots = identity.narrow_all(&RECENT_SIGN_INS, owner);
     let of_nodes = slots.iter().filter(|(node, _)| !node.is_empty());
-    newest(of_nodes.flat_map(|(_, sides)| sides.may()).flat_map(|side| &side.sign_ins))
+    newest(of_nodes.flat_map(|(_, sides)| sides).flat_map(|side| &side.sign_ins))
 }
 
 pub(super) fn add(
     writes: &mut Writes,
-    identity: &Identity,
+    identity: &dyn Reader,
     (owner, node): (Entity, u32),
     sign_in: &v1::RecentSignIn,
 ) {

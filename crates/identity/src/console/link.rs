@@ -8,22 +8,10 @@ use wire::v1;
 
 use super::{Purpose, calling_node};
 use crate::{
-    Authority, Ctx, Error, Identity, KeyRing, Outcome, Password, Reply,
-    authz::authorize::{Extra, demand_named},
-    credentials::{
-        login_profile,
-        mfa_device::{self, OwnMfaDevice, SerialNumber},
-    },
-    error::SelfServiceFault,
-    merge::{
-        fact::Fact, footprint::without_copying, missed::returning, preconditions::NEW_DEVICES,
-        reliance,
-    },
-    state::{
-        Writes,
-        entity::Entity,
-        field::{LOGIN_PROFILE, MFA_OWNER},
-    },
+    Authority, Ctx, Error, KeyRing, Outcome, Password, Reader, Reply,
+    call::writes::Writes,
+    credentials::login_profile,
+    state::{entity::Entity, field::LOGIN_PROFILE},
 };
 
 /// The longest lifetime of a link.
@@ -81,73 +69,17 @@ impl UseSignInLink {
 }
 
 /// Opens a link's token, unless it is forged, expired, used or revoked.
-pub fn open(identity: &Identity, keys: &KeyRing, token: &str, now: Timestamp) -> Option<Link> {
+pub fn open(identity: &dyn Reader, keys: &KeyRing, token: &str, now: Timestamp) -> Option<Link> {
     let v1::SignInLinkToken { account, user, id } = Purpose::UserLink.open(keys, token)?;
     let user = Entity { account: AccountId::from_number(account)?, id: user.parse().ok()? };
-    let profile = identity.read(&LOGIN_PROFILE, user);
-    let link = profile.must()?.link.as_ref().filter(|link| link.id == id)?;
+    let profile = identity.narrow(&LOGIN_PROFILE, user)?;
+    let link = profile.link.as_ref().filter(|link| link.id == id)?;
     let authority = authority(identity, user, link, now)?;
     Some(show(identity, user, link, (Secret::new(token.to_owned()), authority)))
 }
 
-pub(crate) fn create(
-    identity: &Identity,
-    ctx: &Ctx<'_>,
-    CreateSignInLink { user: name, valid_secs, reset_mfa }: &CreateSignInLink,
-) -> Result<Outcome, Error> {
-    let account = ctx.caller.account;
-    let stored = identity.may_find(account, name).map(|it| identity.read(&LOGIN_PROFILE, it)).ok();
-    let actions = [
-        stored.as_ref().is_some_and(|it| it.may_be_absent()).then_some("iam:CreateLoginProfile"),
-        stored.as_ref().is_none_or(|it| it.is_possible()).then_some("iam:UpdateLoginProfile"),
-    ];
-    let mut actions = Vec::from_iter(actions.into_iter().flatten());
-    actions.iter().try_for_each(|it| demand_named(identity, ctx, it, name, Extra::new()))?;
-    let user = identity.must_find(account, name)?;
-    if !(1..=VALID_SECS_MAX).contains(valid_secs) {
-        return Err(SelfServiceFault::LinkDuration.into());
-    }
-    if identity.is_disabled(user) {
-        return Err(SelfServiceFault::UserDisabled.into());
-    }
-    let authority = without_copying(|| Authority::of_link(identity, ctx, &actions, user));
-    let ends = ctx.now.plus_ms(valid_secs * 1000);
-    let link = v1::SignInLink {
-        id: ctx.entropy.text("sign-in-link-id", UniqueId::BASE32, 16),
-        expires_ms: authority.needs.ends().map_or(ends, |grant| grant.min(ends)).ms(),
-        authority: authority.encode(),
-    };
-    let id = link.id.clone();
-    let token = v1::SignInLinkToken { account: account.number(), user: user.id.to_string(), id };
-    let token = Purpose::UserLink.seal(ctx.keys, ctx.entropy, &token)?;
-    let reply = Reply::SignInLink(Box::new(show(identity, user, &link, (token, authority))));
-    let (mut writes, changed_ms) = (Writes::new(account), ctx.now.ms());
-    let created_ms = stored.and_then(|it| Some(it.shown()?.created_ms)).unwrap_or(changed_ms);
-    let profile =
-        v1::LoginProfile { created_ms, changed_ms, link: Some(link), ..Default::default() };
-    login_profile::put(&mut writes, identity, user, &profile);
-    for device in mfa_device::of(identity, user).filter(|_| *reset_mfa) {
-        let serial = SerialNumber(identity.face(device).arn.to_string());
-        // IAM's own call authorizes the removal.
-        mfa_device::deactivate(identity, ctx, &OwnMfaDevice { user: Some(name.clone()), serial })?;
-        mfa_device::remove_owner(&mut writes, identity, device);
-    }
-    // The reset also covers a device that another node enables concurrently, or that may return.
-    if *reset_mfa {
-        demand_named(identity, ctx, "iam:DeactivateMFADevice", name, Extra::new())?;
-        actions.push("iam:DeactivateMFADevice");
-        for device in returning::devices(identity, (ctx.caller, "CreateSignInLink"), user) {
-            writes.remove_of(&MFA_OWNER, device.id, "");
-        }
-        writes.declare(user.id, Fact::Overrules(NEW_DEVICES));
-    }
-    let mut writes = writes.finish();
-    reliance::tell(identity, ctx, &actions, &mut writes)?;
-    Ok(Outcome::Write { writes, reply })
-}
-
 pub(crate) fn set_password(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     UseSignInLink { token, password }: &UseSignInLink,
 ) -> Result<Outcome, Error> {
@@ -157,11 +89,11 @@ pub(crate) fn set_password(
     let Link { account, user: id, authority, .. } = link.ok_or(Error::InvalidClientTokenId)?;
     let (user, mut writes) = (Entity { account, id }, Writes::new(account));
     let mut profile = login_profile::set_password(&mut writes, identity, ctx, user, password)?;
-    if let Some(before) = identity.read(&LOGIN_PROFILE, user).must() {
+    if let Some(before) = identity.narrow(&LOGIN_PROFILE, user) {
         profile.created_ms = before.created_ms;
     }
     login_profile::put(&mut writes, identity, user, &profile);
-    authority.vouch_for_link(&mut writes);
+    authority.vouch_for_link(identity, &mut writes);
     Ok(Outcome::written(writes, Reply::Done))
 }
 
@@ -171,18 +103,18 @@ pub(crate) fn holder(action: &str) -> Option<String> {
 }
 
 /// Returns the authority of a stored link, if the link is valid.
-pub(super) fn authority(
-    identity: &Identity,
+pub(crate) fn authority(
+    identity: &dyn Reader,
     user: Entity,
     link: &v1::SignInLink,
     now: Timestamp,
 ) -> Option<Authority> {
     let authority = Authority::decode(&link.authority).filter(|_| now.ms() < link.expires_ms);
-    authority.filter(|it| without_copying(|| it.admits_link(identity, user, now)))
+    authority.filter(|it| identity.without_copying(|| it.admits_link(identity, user, now)))
 }
 
-fn show(
-    identity: &Identity,
+pub(crate) fn show(
+    identity: &dyn Reader,
     user @ Entity { account, id }: Entity,
     link: &v1::SignInLink,
     (token, authority): (Secret<String>, Authority),

@@ -9,12 +9,11 @@ use wire::v1::{self, sign_in_failures::Failure};
 
 use super::{Limits, session::stamp};
 use crate::{
-    Ctx, Error, Identity, Outcome, Read, Reply,
+    Ctx, Error, Outcome, Reader, Reply,
+    call::{reliance, writes::Writes},
     iam::user::named_or_own,
     is_untouched,
-    merge::reliance,
     state::{
-        Writes,
         entity::Entity,
         field::{LOGIN_PROFILE, SIGN_IN_FAILURES},
     },
@@ -33,13 +32,13 @@ pub(super) struct Failures {
 
 impl Failures {
     /// Returns `None` if the owner has no usable login profile.
-    pub(super) fn of(identity: &Identity, owner: Entity) -> Option<Self> {
-        let stamp = stamp(identity.read(&LOGIN_PROFILE, owner).must()?);
-        let current = |(node, read): (_, Read<v1::SignInFailures>)| {
-            let sides = read.may().filter(|side| side.password_stamp == stamp);
-            (node, sides.flat_map(|side| side.failures.clone()).collect())
+    pub(super) fn of(identity: &dyn Reader, owner: Entity) -> Option<Self> {
+        let stamp = stamp(&identity.narrow(&LOGIN_PROFILE, owner)?);
+        let current = |(node, all): (_, Vec<v1::SignInFailures>)| {
+            let sides = all.into_iter().filter(|side| side.password_stamp == stamp);
+            (node, sides.flat_map(|side| side.failures).collect())
         };
-        let by_node = identity.read_all(&SIGN_IN_FAILURES, owner).into_iter().map(current);
+        let by_node = identity.narrow_all(&SIGN_IN_FAILURES, owner).into_iter().map(current);
         Some(Self { owner, by_node: by_node.collect(), stamp })
     }
 
@@ -96,7 +95,7 @@ impl Failures {
 
 /// Forgets a user's failures. A new password does that too, so it needs the same permission.
 pub(crate) fn unlock(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     name: &UserName,
 ) -> Result<Outcome, Error> {
@@ -112,7 +111,7 @@ pub(crate) fn unlock(
 }
 
 /// Makes an attempt that counts against no principal cost a durable write too.
-pub(super) fn write_decoy(writes: &mut Writes, identity: &Identity, ctx: &Ctx<'_>) {
+pub(super) fn write_decoy(writes: &mut Writes, identity: &dyn Reader, ctx: &Ctx<'_>) {
     let account = ctx.caller.account;
     // Any write would prevent an interrupted `CreateAccount` from creating the first root key.
     if !is_untouched(identity, account) {

@@ -15,15 +15,15 @@ use super::{
     refusal, session,
 };
 use crate::{
-    Accounts, Authority, Caller, Ctx, Error, Identity, KeyRing, Outcome, Password, Reply,
+    Accounts, Authority, Caller, Ctx, Error, KeyRing, Outcome, Password, Reader, Reply,
     SecondFactor,
     authority::{
         pruned::{has_since, prune_older},
         record_sign_in,
     },
+    call::writes::Writes,
     credentials::{mfa_device, password_policy::Rules},
     state::{
-        Writes,
         entity::Entity,
         field::{LAST_SIGN_IN, LOGIN_PROFILE, MFA_COUNTER, USED_PROOF},
     },
@@ -104,13 +104,13 @@ pub fn find_account(accounts: &Accounts, text: &str) -> Option<AccountId> {
 }
 
 /// Finds a user by its name, in any case.
-pub fn find_user(identity: &Identity, account: AccountId, name: &str) -> Option<UniqueId> {
+pub fn find_user(identity: &dyn Reader, account: AccountId, name: &str) -> Option<UniqueId> {
     identity.find(account, UniqueIdKind::User, name).map(|user| user.id)
 }
 
 /// Opens the token of [`Attempt::NeedsSecondFactor`], unless it is expired, used or revoked.
 pub fn pending(
-    identity: &Identity,
+    identity: &dyn Reader,
     keys: &KeyRing,
     token: &str,
     now: Timestamp,
@@ -127,7 +127,7 @@ pub fn pending(
 }
 
 pub(crate) fn login(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     Login { proof, limits }: &Login,
 ) -> Result<Outcome, Error> {
@@ -146,12 +146,12 @@ pub(crate) fn login(
 }
 
 /// Returns the time of a principal's last sign-in with a password.
-pub(crate) fn last_sign_in(identity: &Identity, owner: Entity) -> Option<Timestamp> {
-    identity.read(&LAST_SIGN_IN, owner).may().map(|at| Timestamp::from_ms(at.number)).max()
+pub(crate) fn last_sign_in(identity: &dyn Reader, owner: Entity) -> Option<Timestamp> {
+    identity.narrow(&LAST_SIGN_IN, owner).map(Timestamp::from_ms)
 }
 
 struct Step<'a> {
-    identity: &'a Identity,
+    identity: &'a dyn Reader,
     ctx: &'a Ctx<'a>,
     limits: &'a Limits,
     node: u32,
@@ -270,8 +270,7 @@ impl Step<'_> {
         authority: &Authority,
     ) -> Result<v1::ConsoleCookie, Error> {
         let Self { identity, ctx, .. } = *self;
-        let profile = identity.read(&LOGIN_PROFILE, owner);
-        let profile = profile.must().ok_or(Error::WrongPassword)?;
+        let profile = &identity.narrow(&LOGIN_PROFILE, owner).ok_or(Error::WrongPassword)?;
         let key = UniqueId::session_key(owner.account, ctx.entropy, "session-key-id");
         let claims = v1::SessionClaims {
             account: owner.account.number(),
@@ -296,14 +295,14 @@ impl Step<'_> {
     }
 }
 
-pub(super) fn is_used(identity: &Identity, owner: Entity, proof: &str) -> bool {
-    identity.read_of(&USED_PROOF, owner, &fingerprint(proof)).is_possible()
+pub(super) fn is_used(identity: &dyn Reader, owner: Entity, proof: &str) -> bool {
+    identity.narrow_of(&USED_PROOF, owner, &fingerprint(proof))
 }
 
 /// Returns true if a writer whose clock is ahead may have pruned the record of a proof that
 /// `caller` got at `issued_ms`. A provider's proofs need no such test, because that writer takes
 /// them for expired and so prunes none.
-pub(super) fn may_be_pruned(identity: &Identity, caller: &Caller, issued_ms: u64) -> bool {
+pub(super) fn may_be_pruned(identity: &dyn Reader, caller: &Caller, issued_ms: u64) -> bool {
     let all = USED_PROOF.key(caller.account, caller.unique_id());
     has_since(identity, &all, issued_ms.saturating_sub(SECOND_FACTOR_WITHIN_MS))
         && caller.session.as_ref().is_some_and(|it| it.is_ended_by_pruned(identity, &all))
@@ -311,7 +310,7 @@ pub(super) fn may_be_pruned(identity: &Identity, caller: &Caller, issued_ms: u64
 
 pub(super) fn mark_used(
     writes: &mut Writes,
-    identity: &Identity,
+    identity: &dyn Reader,
     owner: Entity,
     proof: &str,
     now: Timestamp,

@@ -53,7 +53,7 @@ pub fn client_network(address: IpAddr) -> IpAddr {
 
 /// The use for which a token is sealed.
 #[derive(Clone, Copy)]
-enum Purpose {
+pub(crate) enum Purpose {
     Session,
     SecondFactor,
     RootLink,
@@ -76,7 +76,7 @@ impl Purpose {
         }
     }
 
-    fn seal(
+    pub(crate) fn seal(
         self,
         keys: &KeyRing,
         entropy: &Entropy,

@@ -9,11 +9,12 @@ use wire::{Message as _, v1};
 
 use super::refusal;
 use crate::{
-    Caller, Ctx, Error, Identity, KeyRing, Outcome, Quota, Reply,
+    Caller, Ctx, Error, KeyRing, Outcome, Quota, Reader, Reply,
+    call::writes::Writes,
     credentials::{mfa_device, user_credential},
+    reader::entities,
     state::{
-        Writes,
-        entity::{self, Entity},
+        entity::Entity,
         field::{MFA_COUNTER, MFA_OWNER, MFA_SEED},
     },
 };
@@ -53,12 +54,12 @@ pub struct RegisterPasskey {
 }
 
 /// Returns the caller's uncontested passkeys.
-pub fn usable(identity: &Identity, caller: &Caller) -> Vec<Passkey> {
+pub fn usable(identity: &dyn Reader, caller: &Caller) -> Vec<Passkey> {
     let owner = Entity { account: caller.account, id: caller.unique_id() };
     mfa_device::of(identity, owner)
         .filter(|device| mfa_device::enabled_for(identity, *device) == Some(owner.id))
         .filter_map(|device| {
-            let credential = identity.read(&MFA_SEED, device).must()?.passkey.clone()?;
+            let credential = identity.narrow(&MFA_SEED, device)?.passkey.clone()?;
             Some(Passkey { device: device.id, credential })
         })
         .collect()
@@ -89,12 +90,12 @@ fn challenge_aad(session_id: &str) -> String {
     format!("{session_id}|passkey-challenge")
 }
 
-pub(crate) fn is_passkey(identity: &Identity, device: Entity) -> bool {
+pub(crate) fn is_passkey(identity: &dyn Reader, device: Entity) -> bool {
     identity.read(&MFA_SEED, device).may().any(|side| side.passkey.is_some())
 }
 
 pub(crate) fn register(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     RegisterPasskey { label, credential, sign_count }: &RegisterPasskey,
 ) -> Result<Outcome, Error> {
@@ -116,7 +117,7 @@ pub(crate) fn register(
     let id = UniqueId::generate(KIND, ctx.entropy, "mfa-device-id");
     let name = format!("{label}-{}", ctx.entropy.text("passkey-name", UniqueId::BASE32, 12));
     let mut writes = Writes::new(owner.account);
-    entity::create(&mut writes, id, ctx.now, &name, PATH);
+    entities::create(&mut writes, id, ctx.now, &name, PATH);
     writes.put(&MFA_SEED, id, &v1::MfaSeed { seed: None, passkey: Some(credential.clone()) });
     writes.put(&MFA_OWNER, id, &v1::Text { text: owner.id.to_string() });
     let (last_step, enabled_ms) = (u64::from(*sign_count), ctx.now.ms());
@@ -128,11 +129,11 @@ pub(crate) fn register(
 /// Returns the device's next counter if it accepts the assertion. A counter that fails to grow
 /// indicates a cloned authenticator, but synced passkeys always report 0 (WebAuthn, 6.1.1).
 pub(super) fn advance(
-    identity: &Identity,
+    identity: &dyn Reader,
     device: Entity,
     verified: &VerifiedPasskey,
 ) -> Option<v1::MfaCounter> {
-    identity.read(&MFA_SEED, device).must().filter(|_| device.id == verified.device)?;
+    identity.narrow(&MFA_SEED, device).filter(|_| device.id == verified.device)?;
     let (before, last_step) = (mfa_device::counter(identity, device), verified.sign_count.into());
     let is_fresh = last_step > before.last_step || before.last_step == 0;
     is_fresh.then_some(v1::MfaCounter { last_step, ..before })

@@ -10,10 +10,10 @@ use wire::{Message as _, v1};
 
 use super::{Purpose, calling_node, login, refusal};
 use crate::{
-    Accounts, Authority, Ctx, Error, Identity, KeyRing, Outcome, Password, Reply,
+    Accounts, Authority, Ctx, Error, KeyRing, Outcome, Password, Reader, Reply,
+    call::writes::Writes,
     credentials::{login_profile, mfa_device},
     state::{
-        Writes,
         entity::Entity,
         field::{LOGIN_PROFILE, USED_PASSWORD},
     },
@@ -55,7 +55,7 @@ pub struct SetRootPassword {
 /// # Errors
 /// When the node has no data key.
 pub fn create_link(
-    identity: &Identity,
+    identity: &dyn Reader,
     sealing: (Timestamp, &Entropy, &KeyRing),
     account: AccountId,
     reset_mfa: bool,
@@ -68,7 +68,7 @@ pub fn create_link(
 /// # Errors
 /// When the node has no data key.
 pub fn create_link_by(
-    identity: &Identity,
+    identity: &dyn Reader,
     (now, entropy, keys): (Timestamp, &Entropy, &KeyRing),
     (account, reset_mfa): (AccountId, bool),
     authority: Vec<u8>,
@@ -85,7 +85,7 @@ pub fn create_link_by(
 
 /// Opens a link's token, unless it is forged, expired, used or revoked.
 pub fn open_link(
-    identity: &Identity,
+    identity: &dyn Reader,
     keys: &KeyRing,
     token: &str,
     now: Timestamp,
@@ -99,18 +99,22 @@ pub fn open_link(
 }
 
 /// Whether the root user has an uncontested password.
-pub fn has_password(identity: &Identity, account: AccountId) -> bool {
-    identity.read(&LOGIN_PROFILE, root(account)).must().is_some_and(|own| own.hash.is_some())
+pub fn has_password(identity: &dyn Reader, account: AccountId) -> bool {
+    identity.narrow(&LOGIN_PROFILE, root(account)).is_some_and(|own| own.hash.is_some())
 }
 
 /// Finds the only account whose root user may have this address.
-pub fn find_account(identity: &Identity, accounts: &Accounts, email: &Email) -> Option<AccountId> {
+pub fn find_account(
+    identity: &dyn Reader,
+    accounts: &Accounts,
+    email: &Email,
+) -> Option<AccountId> {
     let mut found = holders(identity, accounts, email);
     found.next().filter(|_| found.next().is_none())
 }
 
 pub(crate) fn set_password(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     SetRootPassword { token, email, password }: &SetRootPassword,
 ) -> Result<Outcome, Error> {
@@ -135,7 +139,7 @@ pub(crate) fn set_password(
 }
 
 fn holders(
-    identity: &Identity,
+    identity: &dyn Reader,
     accounts: &Accounts,
     email: &Email,
 ) -> impl Iterator<Item = AccountId> {
@@ -144,7 +148,7 @@ fn holders(
     })
 }
 
-fn history(identity: &Identity, account: AccountId) -> Vec<u8> {
+fn history(identity: &dyn Reader, account: AccountId) -> Vec<u8> {
     let mut hash = Sha256::new();
     for (_, used) in identity.read_all(&USED_PASSWORD, root(account)) {
         used.may().for_each(|side| hash.update(side.encode_to_vec()));

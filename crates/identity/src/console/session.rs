@@ -12,13 +12,13 @@ use wire::{Message as _, v1};
 pub(super) use super::cookie::seal;
 use super::{Limits, Purpose, cookie::unseal, enrolment, fingerprint, refusal};
 use crate::{
-    Caller, Ctx, Error, Identity, KeyRing, Outcome, Password, Reply, SecondFactor, Session,
+    Caller, Ctx, Error, KeyRing, Outcome, Password, Reader, Reply, SecondFactor, Session,
     authority::pruned::prune_older,
+    call::writes::Writes,
     credentials::{credential::read_claims, mfa_device, password, password_policy::Rules},
-    merge::fact::Fact,
+    facts::fact::Fact,
     open_claims,
     state::{
-        Writes,
         entity::Entity,
         field::{LOGIN_PROFILE, MFA_OWNER, SIGN_OUT},
     },
@@ -83,7 +83,7 @@ pub enum SignOut {
 
 /// Opens a session cookie. Returns `None` if it is forged, timed out or revoked.
 pub fn open(
-    identity: &Identity,
+    identity: &dyn Reader,
     (now, entropy, keys): (Timestamp, &Entropy, &KeyRing),
     limits: &Limits,
     cookie: &str,
@@ -115,7 +115,7 @@ pub fn open(
 
 /// Returns the session of the principal that signed in, if only its switch of role has ended.
 pub fn before_switch(
-    identity: &Identity,
+    identity: &dyn Reader,
     sealing @ (_, entropy, keys): (Timestamp, &Entropy, &KeyRing),
     limits: &Limits,
     cookie: &str,
@@ -178,7 +178,7 @@ impl SignedIn {
     /// Returns a cookie that completes the sign-in, once this session has added the first device.
     pub fn with_first_device(
         &self,
-        identity: &Identity,
+        identity: &dyn Reader,
         (given, entropy, keys): (Timestamp, &Entropy, &KeyRing),
     ) -> Option<Secret<String>> {
         let owner = self.original.console().filter(|own| own.is_enrolling)?.owner;
@@ -195,7 +195,7 @@ impl SignedIn {
     /// Returns `None` if another call has replaced that password already.
     pub fn with_password(
         &self,
-        identity: &Identity,
+        identity: &dyn Reader,
         (keys, entropy): (&KeyRing, &Entropy),
         new: &Password,
     ) -> Option<Secret<String>> {
@@ -269,17 +269,15 @@ impl ConsoleSession {
     }
 
     /// Whether the sign-in is unrevoked.
-    pub(crate) fn is_valid(&self, identity: &Identity) -> bool {
+    pub(crate) fn is_valid(&self, identity: &dyn Reader) -> bool {
         let has_password = self.owner.id.kind() == Some(UniqueIdKind::Role)
             || identity
-                .read(&LOGIN_PROFILE, self.owner)
-                .must()
-                .is_some_and(|profile| stamp(profile) == self.password_stamp);
+                .narrow(&LOGIN_PROFILE, self.owner)
+                .is_some_and(|profile| stamp(&profile) == self.password_stamp);
         // A doubted deactivation must not leave a session that skipped the second factor.
         let has_factors = self.used_second_factor
-            || mfa_device::of(identity, self.owner).all(|device| {
-                !self.is_enrolling && identity.read(&MFA_OWNER, device).must().is_some()
-            });
+            || mfa_device::of(identity, self.owner)
+                .all(|device| !self.is_enrolling && identity.narrow(&MFA_OWNER, device).is_some());
         has_password
             && has_factors
             && can_sign_in(identity, self.owner)
@@ -292,7 +290,7 @@ impl ConsoleSession {
     /// Returns true if the session's issuer had not seen a change that ends it. The generation
     /// misses a sign-out everywhere that was concurrent with a later one. The stamp misses a change
     /// of the login profile that was concurrent with an equal, doubted one.
-    pub(crate) fn missed_sign_out(&self, identity: &Identity, session: &Session) -> bool {
+    pub(crate) fn missed_sign_out(&self, identity: &dyn Reader, session: &Session) -> bool {
         let Entity { account, id } = self.owner;
         if session.is_ended_by_pruned(identity, &SIGN_OUT.key(account, id)) {
             return true;
@@ -356,7 +354,7 @@ pub(crate) fn of_claims(claims: &v1::SessionClaims) -> Option<Option<Box<Console
 
 /// Signing out needs no permission.
 pub(crate) fn sign_out(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     scope: &SignOut,
 ) -> Result<Outcome, Error> {
@@ -378,7 +376,7 @@ pub(crate) fn sign_out(
 
 /// Starts a cookie with a new id.
 pub(super) fn begin(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     owner: Entity,
     claims: v1::SessionClaims,
@@ -394,7 +392,7 @@ pub(super) fn begin(
 
 /// Returns the caller for one of a cookie's claims, if it can act.
 pub(super) fn caller(
-    identity: &Identity,
+    identity: &dyn Reader,
     cookie: &v1::ConsoleCookie,
     claims: &v1::SessionClaims,
     now: Timestamp,
@@ -412,7 +410,7 @@ pub(super) fn caller(
 
 /// Returns the principal of an unrevoked sign-in that is about to present a second factor.
 pub(super) fn pending_caller(
-    identity: &Identity,
+    identity: &dyn Reader,
     cookie: &v1::ConsoleCookie,
     now: Timestamp,
 ) -> Option<Caller> {
@@ -433,18 +431,18 @@ pub(super) fn role_claims(
     Ok(v1::SessionClaims { secret_access_key: Vec::new(), ..claims })
 }
 
-pub(super) fn can_sign_in(identity: &Identity, owner: Entity) -> bool {
+pub(super) fn can_sign_in(identity: &dyn Reader, owner: Entity) -> bool {
     owner.id == UniqueId::root(owner.account) || identity.can_authenticate(owner)
 }
 
 /// Returns the owner's login profile if it is uncontested and has this password.
 pub(super) fn matching_profile(
-    identity: &Identity,
+    identity: &dyn Reader,
     keys: &KeyRing,
     owner: Entity,
     password: &Password,
 ) -> Option<v1::LoginProfile> {
-    let profile = identity.read(&LOGIN_PROFILE, owner).must()?.clone();
+    let profile = identity.narrow(&LOGIN_PROFILE, owner)?.clone();
     let hash = password.hash(owner.id);
     password::is(keys, (owner.account, owner.id), profile.hash.as_ref(), &hash).then_some(profile)
 }
@@ -458,9 +456,9 @@ pub(super) fn stamp(profile: &v1::LoginProfile) -> Vec<u8> {
 }
 
 /// Returns when a user's password expires. AWS: the root user's password never does.
-pub(super) fn password_expiry(identity: &Identity, user: Entity) -> Option<Timestamp> {
+pub(super) fn password_expiry(identity: &dyn Reader, user: Entity) -> Option<Timestamp> {
     let days = Rules::of(identity, user.account).max_age_days()?;
-    let changed = Timestamp::from_ms(identity.read(&LOGIN_PROFILE, user).must()?.changed_ms);
+    let changed = Timestamp::from_ms(identity.narrow(&LOGIN_PROFILE, user)?.changed_ms);
     (user.id.kind() == Some(UniqueIdKind::User)).then(|| changed.plus_ms(u64::from(days) * DAY_MS))
 }
 
@@ -469,12 +467,11 @@ fn everywhere(claims: &v1::SessionClaims) -> String {
     fingerprint(&format!("{} {}", claims.assumed_by, claims.session_name))
 }
 
-fn generation(identity: &Identity, owner: Entity, everywhere: &str) -> u64 {
-    let sides = identity.read_of(&SIGN_OUT, owner, everywhere);
-    sides.may().map(|side| side.number).max().unwrap_or(0)
+fn generation(identity: &dyn Reader, owner: Entity, everywhere: &str) -> u64 {
+    identity.narrow_of(&SIGN_OUT, owner, everywhere).unwrap_or(0)
 }
 
-fn display_name(identity: &Identity, caller: &Caller) -> String {
+fn display_name(identity: &dyn Reader, caller: &Caller) -> String {
     let Some(entity) = caller.entity() else { return "Root user".to_owned() };
     let name = identity.face(entity).name;
     match caller.session.as_ref().filter(|session| !session.name.is_empty()) {

@@ -7,7 +7,7 @@ use super::{
     Limits, enrolment, link, lockout::Failures, login::last_sign_in, session::password_expiry,
 };
 use crate::{
-    Ctx, Error, Identity, Read,
+    Ctx, Error, Read, Reader,
     credentials::mfa_device,
     iam::user::named_or_own,
     state::{entity::Entity, field::LOGIN_PROFILE},
@@ -18,7 +18,7 @@ use crate::{
 /// # Errors
 /// When the caller lacks `iam:GetLoginProfile`, or the user does not exist.
 pub fn get(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     limits: &Limits,
     user: &UserName,
@@ -29,7 +29,7 @@ pub fn get(
 
 /// Describes a user for a list or a report. It checks no permission.
 pub fn of(
-    identity: &Identity,
+    identity: &dyn Reader,
     (account, id): (AccountId, UniqueId),
     limits: &Limits,
     now: Timestamp,

@@ -14,8 +14,9 @@ use super::{
     session::{self, SignedIn},
 };
 use crate::{
-    Caller, Ctx, Error, Identity, KeyRing, Outcome, Principal, Reply,
-    state::{Writes, entity::Entity},
+    Caller, Ctx, Error, KeyRing, Outcome, Principal, Reader, Reply,
+    call::writes::Writes,
+    state::entity::Entity,
     sts::{ROOT_SECS_MAX, mint_until},
 };
 
@@ -70,7 +71,7 @@ pub fn approve(
 /// # Errors
 /// When the code is forged, expired or for another verifier, or its sign-in has ended.
 pub fn approver(
-    identity: &Identity,
+    identity: &dyn Reader,
     keys: &KeyRing,
     command: &RedeemLoginCode,
     now: Timestamp,
@@ -79,7 +80,7 @@ pub fn approver(
 }
 
 pub(crate) fn redeem(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     command: &RedeemLoginCode,
 ) -> Result<Outcome, Error> {
@@ -98,13 +99,19 @@ pub(crate) fn redeem(
     // The issue time stays that of the sign-in, for policies that revoke older sessions.
     let expires = Timestamp::from_ms(code.expires_ms);
     let minting = (Timestamp::from_ms(claims.issued_ms), ctx.entropy, ctx.keys);
-    let credentials =
-        mint_until(minting, owner.account, expires, v1::SessionClaims { sign_in, ..claims }, 0)?;
+    let credentials = mint_until(
+        identity,
+        minting,
+        owner.account,
+        expires,
+        v1::SessionClaims { sign_in, ..claims },
+        0,
+    )?;
     Ok(Outcome::written(writes, Reply::GetSessionToken(credentials)))
 }
 
 fn open(
-    identity: &Identity,
+    identity: &dyn Reader,
     keys: &KeyRing,
     RedeemLoginCode { code, verifier }: &RedeemLoginCode,
     now: Timestamp,

@@ -8,18 +8,18 @@
 use model::{
     AccountId, Constraint, Entropy, Key, Secret, Timestamp, UniqueId, UniqueIdKind, UserName,
 };
-use wire::v1;
+use wire::{Message as _, v1};
 
+use super::{
+    credential::fresh_secret,
+    user_credential::{check_owner, owner, owner_name},
+};
 use crate::{
-    Ctx, EntityType, Error, Identity, KeyRing, Listing, Outcome, Page, Quota, Reply,
-    credentials::{
-        credential::{fresh_secret, secret_aad},
-        user_credential::{check_owner, owner, owner_name},
-    },
+    Ctx, EntityType, Error, KeyRing, Listing, Outcome, Page, Quota, Reader, Reply,
+    call::writes::Writes,
     state::{
-        Writes,
         entity::{Entity, page_key},
-        field::{ACCESS_KEY, ACCESS_KEY_STATUS},
+        field::{ACCESS_KEY, ACCESS_KEY_STATUS, readings::ACTIVE, secrets::access_key_aad},
     },
 };
 
@@ -36,7 +36,7 @@ impl Status {
     /// AWS's word.
     pub fn word(self) -> &'static str {
         match self {
-            Self::Active => "Active",
+            Self::Active => ACTIVE,
             Self::Inactive => "Inactive",
         }
     }
@@ -119,7 +119,7 @@ pub struct AccessKey {
 }
 
 /// The owner's key with this id, if it may exist.
-pub(crate) fn key_of(identity: &Identity, owner: Entity, key_id: &str) -> Result<Entity, Error> {
+pub(crate) fn key_of(identity: &dyn Reader, owner: Entity, key_id: &str) -> Result<Entity, Error> {
     let missing = || Error::NoSuchEntity { noun: EntityType::AccessKey, name: key_id.to_owned() };
     let id: UniqueId = key_id.parse().map_err(|_| missing())?;
     let Entity { account, id: owner } = owner;
@@ -139,7 +139,7 @@ fn write_new(
     let id = UniqueId::generate(UniqueIdKind::AccessKey, entropy, "access-key-id");
     let secret = fresh_secret(entropy, "access-key-secret");
     let sealed = keys.seal(
-        &secret_aad(account, id),
+        &access_key_aad(account, id),
         secret.expose().as_bytes(),
         entropy,
         "access-key-nonce",
@@ -163,7 +163,7 @@ fn write_new(
 /// Only such an account may be given a root key by `CreateAccount`. An account whose root key was
 /// deleted is not: who may create accounts would else be root of every account that keeps no root
 /// key, as AWS recommends.
-pub fn is_untouched(identity: &Identity, account: AccountId) -> bool {
+pub fn is_untouched(identity: &dyn Reader, account: AccountId) -> bool {
     identity
         .state()
         .range(&Key::account_prefix(account))
@@ -171,7 +171,7 @@ pub fn is_untouched(identity: &Identity, account: AccountId) -> bool {
 }
 
 /// Writes a root key that stores the encoded authority of its creator.
-pub(super) fn write_root_key(
+pub(crate) fn write_root_key(
     writes: &mut Writes,
     authority: Vec<u8>,
     sealing @ (now, ..): (Timestamp, &Entropy, &KeyRing),
@@ -181,7 +181,7 @@ pub(super) fn write_root_key(
 }
 
 pub(crate) fn create(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     CreateAccessKey { user }: &CreateAccessKey,
 ) -> Result<Outcome, Error> {
@@ -206,17 +206,16 @@ pub(crate) fn create(
 }
 
 /// When a key was created, and whether it may be used.
-pub(crate) fn state(identity: &Identity, key: Entity) -> (Timestamp, Status) {
+pub(crate) fn state(identity: &dyn Reader, key: Entity) -> (Timestamp, Status) {
     let record = identity.read(&ACCESS_KEY, key);
     let created = Timestamp::from_ms(record.shown().map_or(0, |record| record.created_ms));
-    let status = identity.read(&ACCESS_KEY_STATUS, key);
-    let active = record.must().is_some()
-        && status.must().is_some_and(|status| status.text == Status::Active.word());
+    let is_active = identity.narrow(&ACCESS_KEY_STATUS, key);
+    let active = is_active && identity.narrow(&ACCESS_KEY, key).is_some();
     (created, if active { Status::Active } else { Status::Inactive })
 }
 
 pub(crate) fn list(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     ListAccessKeys { user, page }: &ListAccessKeys,
 ) -> Result<Listing<AccessKey>, Error> {
@@ -231,7 +230,7 @@ pub(crate) fn list(
 }
 
 pub(crate) fn update(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     UpdateAccessKey { user, key_id, status }: &UpdateAccessKey,
 ) -> Result<Outcome, Error> {
@@ -239,7 +238,7 @@ pub(crate) fn update(
     let owner = owner(identity, ctx, "iam:UpdateAccessKey", user.as_ref())?;
     let key = key_of(identity, owner, key_id)?;
     // A deactivation is right for a doubted key too, and must not undo a concurrent deletion.
-    if *status == Status::Active && identity.read(&ACCESS_KEY, key).must().is_none() {
+    if *status == Status::Active && identity.narrow(&ACCESS_KEY, key).is_none() {
         let (noun, name) = (EntityType::AccessKey, key_id.clone());
         return Err(Error::ConcurrentModification { noun, name });
     }
@@ -253,7 +252,7 @@ pub(crate) fn update(
 }
 
 pub(crate) fn delete(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     DeleteAccessKey { user, key_id }: &DeleteAccessKey,
 ) -> Result<Outcome, Error> {
@@ -263,4 +262,8 @@ pub(crate) fn delete(
     let mut writes = Writes::new(account);
     writes.remove_entity(identity, key.id);
     Ok(Outcome::written(writes, Reply::Done))
+}
+
+pub(crate) fn is_inactive(value: &[u8]) -> bool {
+    v1::Text::decode(value).is_ok_and(|status| status.text == Status::Inactive.word())
 }

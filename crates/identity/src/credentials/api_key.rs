@@ -16,12 +16,8 @@ use super::{
     service_credential::{SERVICE_KEY, credential},
 };
 use crate::{
-    Caller, Ctx, EntityType, Error, Identity, Outcome, Principal, Reply, ValidCaller,
-    authz::{
-        authorize::{Extra, demand_on_any},
-        ways_in::WayIn,
-    },
-    merge::conflict,
+    Caller, Principal, Reader, ValidCaller,
+    authz::{authorize::Extra, ways_in::WayIn},
     state::{
         entity::Entity,
         field::{self, SERVICE_CREDENTIAL},
@@ -34,7 +30,7 @@ pub const SERVICE: &str = "writ.amazonaws.com";
 /// Each rule for [`SERVICE`] covers it too.
 pub const OPERATIONS_SERVICE: &str = "writ-operations.amazonaws.com";
 /// The prefix that distinguishes their ids from those of other service-specific credentials.
-pub const ID_PREFIX: &str = "APIK";
+pub const ID_PREFIX: &str = crate::state::index::ends::API_KEY_PREFIX;
 
 pub(crate) const REVOKE: &str = "iam:DeleteServiceSpecificCredential";
 const PREFIX: &str = "writ_";
@@ -64,12 +60,12 @@ impl PresentedKey {
     }
 
     /// Returns the account of the user that the key names. The key may still be invalid.
-    pub fn account(&self, identity: &Identity) -> Option<AccountId> {
+    pub fn account(&self, identity: &dyn Reader) -> Option<AccountId> {
         identity.index().account_of(self.user)
     }
 
     /// Returns the key's user, if the secret is correct and the key is usable.
-    pub fn verify(&self, identity: &Identity, now: Timestamp) -> Option<ValidCaller> {
+    pub fn verify(&self, identity: &dyn Reader, now: Timestamp) -> Option<ValidCaller> {
         let account = self.account(identity)?;
         let record = active(identity, Entity { account, id: self.user }, self.id)?;
         let credential = Credential::ApiKey { key: self.id, version: version(&record)? };
@@ -83,7 +79,7 @@ impl PresentedKey {
 }
 
 /// Returns true if the caller's credential is an active API key that was created for operations.
-pub fn is_for_operations(identity: &Identity, caller: &Caller) -> bool {
+pub fn is_for_operations(identity: &dyn Reader, caller: &Caller) -> bool {
     WayIn::of(identity, caller) == WayIn::OperationsKey
 }
 
@@ -109,14 +105,14 @@ pub(super) fn hash(text: &str) -> Secret<[u8; 32]> {
 }
 
 /// Returns the record of the caller's API key, if it is active and has not been reset.
-pub(crate) fn of_caller(identity: &Identity, caller: &Caller) -> Option<v1::ServiceCredential> {
+pub(crate) fn of_caller(identity: &dyn Reader, caller: &Caller) -> Option<v1::ServiceCredential> {
     let Credential::ApiKey { key, version: used } = caller.credential else { return None };
     active(identity, caller.entity()?, key).filter(|record| version(record) == Some(used))
 }
 
 /// Returns the id and creation time of each active, unexpired API key of a user.
 pub(crate) fn usable(
-    identity: &Identity,
+    identity: &dyn Reader,
     user: Entity,
     now: Timestamp,
 ) -> Vec<(UniqueId, Timestamp)> {
@@ -138,27 +134,12 @@ pub(crate) fn id_in_slot(key: &[u8]) -> Option<UniqueId> {
     id.parse().ok().filter(|_| id.starts_with(ID_PREFIX))
 }
 
-/// Deletes an API key by its id alone.
-pub(crate) fn revoke(identity: &Identity, ctx: &Ctx<'_>, id: &UniqueId) -> Result<Outcome, Error> {
-    let account = ctx.caller.account;
-    let mut owners = identity.index().sources(account, *id).map(|id| Entity { account, id });
-    let Some(owner) = owners.find(|_| id.as_str().starts_with(ID_PREFIX)) else {
-        demand_on_any(identity, ctx, REVOKE, &service_key())?;
-        return Err(Error::NoSuchEntity {
-            noun: EntityType::ServiceCredential,
-            name: id.to_string(),
-        });
-    };
-    let slot = Key::new(account, owner.id, field::SERVICE_CREDENTIAL.tag(), id.as_str());
-    Ok(Outcome::Write { writes: conflict::removal(identity, ctx, &slot)?, reply: Reply::Done })
-}
-
 /// Returns the condition key of a call about an API key.
 pub(crate) fn service_key() -> Extra {
     vec![(SERVICE_KEY.to_owned(), ContextValue::Known(vec![SERVICE.to_owned()]))]
 }
 
-fn active(identity: &Identity, user: Entity, id: UniqueId) -> Option<v1::ServiceCredential> {
+fn active(identity: &dyn Reader, user: Entity, id: UniqueId) -> Option<v1::ServiceCredential> {
     let credential = credential(user, id.as_str());
     let record = credential.shown(identity).ok()?;
     let is_key = general_service(&record.service) == SERVICE;

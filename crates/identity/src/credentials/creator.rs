@@ -10,12 +10,12 @@ use crdt::{Sibling, Write};
 use model::{AccountId, Arn, Credential, Key, KeyRef, Timestamp, UniqueId, UniqueIdKind, UserName};
 use wire::{Message as _, transaction::Meta, v1};
 
+use super::{api_key, mfa_device, reencrypt::without_ciphertext};
 use crate::{
-    Ctx, Error, Identity,
+    Ctx, Error, Reader,
     authz::authorize::demand,
-    credentials::{api_key, mfa_device, reencrypt::without_ciphertext},
+    call::writes::Writes,
     state::{
-        Writes,
         entity::Entity,
         field::{self, ACCESS_KEY, CREATORS, LOGIN_PROFILE, MFA_SEED},
         read::read,
@@ -25,20 +25,6 @@ use crate::{
 /// The qualifier of the root user's record of the account itself, and that kind's word. The record
 /// stays, because the first root key can create any other credential.
 const ACCOUNT: &str = "account";
-
-/// The actions whose author knows the credential's secret.
-const CREATING_ACTIONS: [&str; 10] = [
-    "CreateVirtualMFADevice",
-    "CreateAccessKey",
-    "CreateLoginProfile",
-    "UpdateLoginProfile",
-    "CreateServiceSpecificCredential",
-    "ResetServiceSpecificCredential",
-    "UploadSSHPublicKey",
-    "UploadSigningCertificate",
-    "UploadServerCertificate",
-    "RegisterInstance",
-];
 
 /// A credential that a user created for another owner.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -68,14 +54,14 @@ impl Search {
     ///
     /// # Errors
     /// Without `iam:GetCredentialReport`, or when the user does not exist.
-    pub fn start(identity: &Identity, ctx: &Ctx<'_>, user: &UserName) -> Result<Self, Error> {
+    pub fn start(identity: &dyn Reader, ctx: &Ctx<'_>, user: &UserName) -> Result<Self, Error> {
         demand(identity, ctx, "iam:GetCredentialReport", "*", &Vec::new())?;
         let user = identity.may_find(ctx.caller.account, user)?.id;
         Ok(Self { user, after: None, found: Vec::new() })
     }
 
     /// Examines up to `slots_max` further slots. Returns false once it has examined the last one.
-    pub fn advance(&mut self, identity: &Identity, slots_max: usize) -> bool {
+    pub fn advance(&mut self, identity: &dyn Reader, slots_max: usize) -> bool {
         let after = self.after.take();
         let slots = identity.state().slots_after(after.as_deref()).take(slots_max);
         for (count, (key, _)) in (1..).zip(slots) {
@@ -88,7 +74,7 @@ impl Search {
 }
 
 /// Adds the records of the credentials that a command's writes create, change or delete.
-pub(crate) fn record(identity: &Identity, ctx: &Ctx<'_>, writes: &mut Vec<Write>) {
+pub(crate) fn record(identity: &dyn Reader, ctx: &Ctx<'_>, writes: &mut Vec<Write>) {
     let is_node = matches!(ctx.caller.credential, Credential::Node(_));
     let record = |Write { key, value }: &Write| {
         let slot = Slot::of(key)?;
@@ -140,11 +126,11 @@ pub(crate) fn record_account(
     }
 }
 
-fn created_account(identity: &Identity, key: &[u8], user: UniqueId) -> Option<Created> {
+fn created_account(identity: &dyn Reader, key: &[u8], user: UniqueId) -> Option<Created> {
     Key::tag_of(key).filter(|tag| *tag == CREATORS.tag())?;
     let account = KeyRef::from_bytes(key).ok().filter(|key| key.qualifier == ACCOUNT)?.account;
-    let record = read::<v1::Creators, _>(identity.slot(key));
-    let creator = record.may().flat_map(|it| &it.creators).find(|it| it.user == user.as_str())?;
+    let record = CREATORS.narrow(identity.slot(key));
+    let creator = record.iter().flat_map(|it| &it.creators).find(|it| it.user == user.as_str())?;
     let (owner, at) = (Arn::iam(account, "root"), Timestamp::from_ms(creator.created_ms));
     Some(Created { kind: ACCOUNT, id: account.to_string(), owner, at })
 }
@@ -188,7 +174,7 @@ impl<'a> Slot<'a> {
     }
 
     /// Returns true if the slot already holds the secret in `value`.
-    fn has_secret(&self, identity: &Identity, value: &[u8]) -> bool {
+    fn has_secret(&self, identity: &dyn Reader, value: &[u8]) -> bool {
         let secret = |value: &[u8]| {
             if self.key.tag == LOGIN_PROFILE.tag() {
                 // Clearing the demand for a reset encrypts the same password with a new nonce.
@@ -201,12 +187,16 @@ impl<'a> Slot<'a> {
         values.any(|other| secret(other) == secret(value))
     }
 
-    fn creators(&self, identity: &Identity) -> Vec<v1::Creator> {
+    fn creators(&self, identity: &dyn Reader) -> Vec<v1::Creator> {
         let recorded = read::<v1::Creators, _>(identity.slot(&self.record_key()));
         let mut creators: Vec<v1::Creator> = if recorded.is_possible() {
             recorded.may().flat_map(|record| record.creators.clone()).collect()
         } else {
-            identity.slot(self.bytes).iter().filter_map(|side| self.author(side)).collect()
+            identity
+                .slot(self.bytes)
+                .iter()
+                .filter_map(|side| self.author(identity, side))
+                .collect()
         };
         creators.sort_by(|one, other| one.user.cmp(&other.user));
         creators.dedup_by(|one, other| one.user == other.user);
@@ -214,16 +204,20 @@ impl<'a> Slot<'a> {
     }
 
     /// Returns the user that wrote this side, if that call created it for another owner.
-    fn author(&self, side: &Sibling<Meta>) -> Option<v1::Creator> {
+    fn author(&self, identity: &dyn Reader, side: &Sibling<Meta>) -> Option<v1::Creator> {
         let (call, owner) = (&side.meta.call, self.owner(side.value.as_deref()?)?);
         let user = call.author.principal;
         let counts = user.kind() == Some(UniqueIdKind::User)
             && user != owner
-            && CREATING_ACTIONS.contains(&&*call.action);
+            && identity
+                .actions()
+                .knowing_secret
+                .iter()
+                .any(|it| it.strip_prefix("iam:") == Some(&*call.action));
         counts.then(|| creator(user, side.meta.hlc.ms()))
     }
 
-    fn created_by(&self, identity: &Identity, user: UniqueId) -> Option<Created> {
+    fn created_by(&self, identity: &dyn Reader, user: UniqueId) -> Option<Created> {
         let KeyRef { account, id, tag, qualifier } = self.key;
         let value = identity.slot(self.bytes).iter().find_map(|side| side.value.as_deref())?;
         let creator = self.creators(identity).into_iter().find(|it| it.user == user.as_str())?;
@@ -243,7 +237,7 @@ impl<'a> Slot<'a> {
     }
 }
 
-fn arn(identity: &Identity, account: AccountId, id: UniqueId) -> Arn {
+fn arn(identity: &dyn Reader, account: AccountId, id: UniqueId) -> Arn {
     if id.kind() == Some(UniqueIdKind::Root) {
         return Arn::iam(account, "root");
     }

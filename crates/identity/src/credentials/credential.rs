@@ -19,16 +19,14 @@ use thiserror::Error;
 use wire::{Message, v1};
 
 use crate::{
-    Authority, Caller, Identity, Principal, Session,
+    Authority, Caller, Principal, Reader, Session,
     authz::principal::{FEDERATED_PROVIDER, Federation},
-    console,
-    credentials::access_key::Status,
+    console, earlier_levels,
     encoding::PADDED,
     iam::tag::Tag,
-    merge::earlier_levels,
     state::{
         entity::Entity,
-        field::{ACCESS_KEY, ACCESS_KEY_STATUS},
+        field::{ACCESS_KEY, ACCESS_KEY_STATUS, secrets::access_key_aad},
         index::deny_all,
     },
     sts::{
@@ -150,11 +148,6 @@ impl KeyRing {
     }
 }
 
-/// What an access key's secret is bound to.
-pub(crate) fn secret_aad(account: AccountId, key: UniqueId) -> String {
-    format!("{account}|{key}|secret_access_key")
-}
-
 fn decode_token(token: &str) -> Option<v1::Sealed> {
     v1::Sealed::decode(PADDED.decode(token).ok()?.as_slice()).ok()
 }
@@ -202,15 +195,16 @@ impl FoundKey {
 }
 
 /// Finds a long-term access key that may exist. Of a contested one `usable` is false.
-pub fn find_key(identity: &Identity, key_id: &str) -> Option<FoundKey> {
+pub fn find_key(identity: &dyn Reader, key_id: &str) -> Option<FoundKey> {
     let id: UniqueId = key_id.parse().ok()?;
     if id.kind() != Some(UniqueIdKind::AccessKey) {
         return None;
     }
     let account = identity.index().account_of(id)?;
     let entity = Entity { account, id };
-    let record = identity.read(&ACCESS_KEY, entity);
-    let shown = record.shown()?;
+    let certain = identity.narrow(&ACCESS_KEY, entity);
+    let is_certain = certain.is_some();
+    let shown = certain.or_else(|| identity.read(&ACCESS_KEY, entity).into_values().next())?;
     let owner_id: UniqueId = shown.owner.parse().ok()?;
     let (owner, can_act) = match owner_id.kind()? {
         UniqueIdKind::Root => (Principal::Root, owner_id == UniqueId::root(account)),
@@ -230,21 +224,20 @@ pub fn find_key(identity: &Identity, key_id: &str) -> Option<FoundKey> {
         | UniqueIdKind::AccessKey
         | UniqueIdKind::SessionKey => return None,
     };
-    let status = identity.read(&ACCESS_KEY_STATUS, entity);
-    let active = status.must().is_some_and(|status| status.text == Status::Active.word());
-    let usable = record.must().is_some() && active && can_act;
-    Some(FoundKey { account, id, owner, usable, sealed: shown.secret.clone()? })
+    let active = identity.narrow(&ACCESS_KEY_STATUS, entity);
+    let usable = is_certain && active && can_act;
+    Some(FoundKey { account, id, owner, usable, sealed: shown.secret? })
 }
 
 /// The caller and the secret of a usable long-term access key.
 pub fn authenticate_key(
-    identity: &Identity,
+    identity: &dyn Reader,
     keys: &KeyRing,
     key_id: &str,
 ) -> Option<(Caller, Secret<String>)> {
     let found = find_key(identity, key_id)?;
     let caller = found.caller()?;
-    let secret = keys.open(&secret_aad(found.account, found.id), &found.sealed)?;
+    let secret = keys.open(&access_key_aad(found.account, found.id), &found.sealed)?;
     let secret = String::from_utf8(secret.expose().clone()).ok()?;
     Some((caller, Secret::new(secret)))
 }
@@ -320,7 +313,7 @@ pub fn open_claims(
 /// # Errors
 /// Each [`SessionError`].
 pub fn session_caller(
-    identity: &Identity,
+    identity: &dyn Reader,
     claims: &v1::SessionClaims,
     now: Timestamp,
 ) -> Result<Caller, SessionError> {
@@ -489,7 +482,7 @@ fn principal_with_id(account: AccountId, id: UniqueId) -> Option<Principal> {
 /// # Errors
 /// Each [`SessionError`].
 pub fn open_session(
-    identity: &Identity,
+    identity: &dyn Reader,
     keys: &KeyRing,
     token: &str,
     key_id: &str,

@@ -12,14 +12,15 @@ use sha2::{Digest as _, Sha256};
 use wire::v1;
 
 use crate::{
-    Authority, Ctx, EntityType, Error, Identity, ListByPath, Listing, Outcome, Quota, Read, Reply,
+    Authority, Ctx, EntityType, Error, ListByPath, Listing, Outcome, Quota, Read, Reader, Reply,
     authority::Needs,
     authz::authorize::{demand, demand_entity, demand_named},
+    call::writes::Writes,
+    facts::fact::Fact,
     iam::instance_profile::{passed_to, usable_role},
-    merge::fact::Fact,
+    reader::entities,
     state::{
-        Writes,
-        entity::{self, Entity, arn},
+        entity::{Entity, arn},
         field::{INSTANCE_KEY, INSTANCE_REGISTRATION},
     },
 };
@@ -137,7 +138,7 @@ impl From<InstanceRefusal> for Error {
 }
 
 pub(crate) fn register(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     RegisterInstance { name, profile, token_valid_secs }: &RegisterInstance,
 ) -> Result<Outcome, Error> {
@@ -160,7 +161,7 @@ pub(crate) fn register(
         secret_sha256: hash(&token.secret),
         token_expires_ms: ctx.now.plus_ms(u64::from(*token_valid_secs) * 1000).ms(),
     };
-    entity::create(&mut writes, id, ctx.now, name.as_str(), "/");
+    entities::create(&mut writes, id, ctx.now, name.as_str(), "/");
     writes.put(&INSTANCE_REGISTRATION, id, &registration);
     let instance = Instance {
         id,
@@ -176,7 +177,7 @@ pub(crate) fn register(
 }
 
 pub(crate) fn list(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     query: &ListByPath,
 ) -> Result<Listing<Instance>, Error> {
@@ -186,7 +187,7 @@ pub(crate) fn list(
 }
 
 pub(crate) fn revoke(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     RevokeInstance { name }: &RevokeInstance,
 ) -> Result<Outcome, Error> {
@@ -210,7 +211,7 @@ pub(crate) fn revoke(
 /// Authorizes the choice between conflicting keys. It gives the role to a machine, so it needs the
 /// permissions of a registration.
 pub(crate) fn authorize_key_choice(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     instance: Entity,
     writes: &mut Writes,
@@ -220,7 +221,7 @@ pub(crate) fn authorize_key_choice(
     pass_role(identity, ctx, profile, writes).map(drop)
 }
 
-pub(crate) fn show(identity: &Identity, instance: Entity, now: Timestamp) -> Instance {
+pub(crate) fn show(identity: &dyn Reader, instance: Entity, now: Timestamp) -> Instance {
     let key = identity.read(&INSTANCE_KEY, instance);
     let status = match (registration(identity, instance), &key) {
         (None, _) | (_, Read::Contested(_)) => Status::Conflict,
@@ -245,20 +246,20 @@ pub(crate) fn show(identity: &Identity, instance: Entity, now: Timestamp) -> Ins
     }
 }
 
-pub(crate) fn may_exist(identity: &Identity, instance: Entity) -> bool {
+pub(crate) fn may_exist(identity: &dyn Reader, instance: Entity) -> bool {
     instance.id.kind() == Some(KIND) && identity.may_exist(instance)
 }
 
 /// Returns the registration of an instance that certainly exists and owns its name.
 pub(crate) fn registration(
-    identity: &Identity,
+    identity: &dyn Reader,
     instance: Entity,
 ) -> Option<v1::InstanceRegistration> {
-    let registration = identity.read(&INSTANCE_REGISTRATION, instance);
-    registration.must().filter(|_| identity.can_act(instance)).cloned()
+    let registration = identity.narrow(&INSTANCE_REGISTRATION, instance);
+    registration.filter(|_| identity.can_act(instance))
 }
 
-pub(crate) fn profile(identity: &Identity, instance: Entity) -> Option<Entity> {
+pub(crate) fn profile(identity: &dyn Reader, instance: Entity) -> Option<Entity> {
     let id = identity.read(&INSTANCE_REGISTRATION, instance).shown()?.profile.parse().ok()?;
     Some(Entity { id, ..instance }).filter(|profile| identity.may_exist(*profile))
 }
@@ -269,7 +270,7 @@ pub(crate) fn hash(secret: &Secret<String>) -> Vec<u8> {
 
 /// Authorizes `iam:PassRole` on the profile's role, and records that the call depends on it.
 fn pass_role(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     profile: Entity,
     writes: &mut Writes,

@@ -14,20 +14,18 @@ use model::{Timestamp, UniqueId, UniqueIdKind, UserName};
 use policy::{Layer, Verdict};
 use wire::v1;
 
+use super::{
+    password::{self, Hash, Password},
+    password_policy::{PasswordRule, Rules, USED_PASSWORDS_MAX},
+    user_credential,
+};
 use crate::{
-    Command, Ctx, EntityName, EntityType, Error, Identity, OrganizationRefusal, Outcome, Principal,
-    Read, Reply,
+    Ctx, EntityType, Error, OrganizationRefusal, Outcome, Principal, Reader, Reply,
     authz::authorize::{decide, decide_granted, demand_granted, denied, resource_tags},
-    command::execute,
-    credentials::{
-        password::{self, Hash, Password},
-        password_policy::{PasswordRule, Rules, USED_PASSWORDS_MAX},
-        user_credential,
-    },
+    call::writes::Writes,
+    facts::fact::Fact,
     iam::user,
-    merge::{fact::Fact, footprint},
     state::{
-        Writes,
         entity::Entity,
         field::{LOGIN_PROFILE, USED_PASSWORD},
     },
@@ -92,40 +90,14 @@ pub struct LoginProfile {
     pub reset: Reset,
 }
 
-impl Command {
-    /// Returns the principal for which the command's passwords must be hashed. Returns `None` if it
-    /// has none, or is refused for any password: such a call must not keep others waiting.
-    pub fn password_owner(&self, identity: &Identity, ctx: &Ctx<'_>) -> Option<UniqueId> {
-        let (mut trial, caller) = (self.rules().has_passwords.then(|| self.clone())?, ctx.caller);
-        let (user, passwords) = trial.secrets();
-        let owner = match user {
-            Some(name) => identity.find(caller.account, UserName::KIND, name.as_str())?.id,
-            None if self.rules().guesses_password => caller.unique_id(),
-            None => caller.entity()?.id,
-        };
-        if passwords.is_empty() {
-            return None;
-        }
-        passwords.into_iter().for_each(|password| password.hash_not(owner));
-        let tried = execute(identity, ctx, &trial);
-        matches!(tried, Ok(_) | Err(Error::WrongPassword)).then_some(owner)
-    }
-
-    /// The passwords that the command brings, which a shell may hash ahead
-    /// ([`Password::hash_ahead`]).
-    pub fn passwords(&mut self) -> Vec<&mut Password> {
-        self.secrets().1
-    }
-}
-
-fn missing(identity: &Identity, user: Entity) -> Error {
+fn missing(identity: &dyn Reader, user: Entity) -> Error {
     Error::NoSuchEntity { noun: EntityType::LoginProfile, name: name(identity, user).to_string() }
 }
 
 /// Authorizes the caller for an action on a user, then finds it. AWS: whoever has the credentials
 /// of a root user "must use an AssumeRoot session to omit the user name", and means it then.
-fn owner(
-    identity: &Identity,
+pub(crate) fn owner(
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     action: &str,
     user: Option<&UserName>,
@@ -137,18 +109,18 @@ fn owner(
 }
 
 /// The name of a user. A root user is called by its account's id.
-fn name(identity: &Identity, user: Entity) -> UserName {
+pub(crate) fn name(identity: &dyn Reader, user: Entity) -> UserName {
     let root = || user.account.to_string().parse().expect("digits are a user name");
     user_credential::owner_name(identity, user).unwrap_or_else(root)
 }
 
 /// Whether an owner has a login profile, or may have one.
-pub(crate) fn is_possible(identity: &Identity, owner: Entity) -> bool {
+pub(crate) fn is_possible(identity: &dyn Reader, owner: Entity) -> bool {
     identity.read(&LOGIN_PROFILE, owner).is_possible()
 }
 
 /// The login profile of a user, if it must exist.
-fn profile(identity: &Identity, user: Entity) -> Result<v1::LoginProfile, Error> {
+fn profile(identity: &dyn Reader, user: Entity) -> Result<v1::LoginProfile, Error> {
     let read = identity.read(&LOGIN_PROFILE, user);
     if !read.is_possible() {
         return Err(missing(identity, user));
@@ -162,7 +134,7 @@ fn profile(identity: &Identity, user: Entity) -> Result<v1::LoginProfile, Error>
 /// # Errors
 /// When the password policy refuses it. A caller that may not set this password learns nothing.
 pub fn check_for_new_user(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     user: &str,
     password: &str,
@@ -186,7 +158,7 @@ fn account_names(ctx: &Ctx<'_>, account: model::AccountId) -> Vec<String> {
 /// Writes the password of a user, once it satisfies the account's policy.
 pub(crate) fn set_password(
     writes: &mut Writes,
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     user: Entity,
     password: &Password,
@@ -196,11 +168,11 @@ pub(crate) fn set_password(
     // Had others been in force before, or had users been forbidden to set their own, it is refused.
     writes.declare(UniqueId::root(user.account), Fact::PasswordPolicy);
     let hash = password.hash(user.id);
-    let mut used = identity.read_all(&USED_PASSWORD, user);
+    let mut used = identity.narrow_all(&USED_PASSWORD, user);
     // The qualifier orders as the time does.
     used.sort_by(|(left, _), (right, _)| right.cmp(left));
-    let again = |(_, read): &(Box<str>, Read<v1::UsedPassword>)| {
-        read.may().any(|used| is_hash(ctx, user, used.hash.as_ref(), &hash))
+    let again = |(_, all): &(Box<str>, Vec<v1::UsedPassword>)| {
+        all.iter().any(|used| is_hash(ctx, user, used.hash.as_ref(), &hash))
     };
     if used.iter().take(rules.reuse_prevention()).any(again) {
         return Err(Error::PasswordPolicyViolation { rule: PasswordRule::Unused });
@@ -227,7 +199,7 @@ pub(crate) fn set_password(
 /// the call is refused, or the password that it leaves is another.
 pub(crate) fn put(
     writes: &mut Writes,
-    identity: &Identity,
+    identity: &dyn Reader,
     user: Entity,
     profile: &v1::LoginProfile,
 ) {
@@ -241,7 +213,7 @@ fn is_hash(ctx: &Ctx<'_>, user: Entity, sealed: Option<&v1::Sealed>, hash: &Hash
 }
 
 pub(crate) fn create(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     CreateLoginProfile { user, password, reset }: &CreateLoginProfile,
 ) -> Result<Outcome, Error> {
@@ -274,7 +246,7 @@ fn with_reset(profile: v1::LoginProfile, reset_required: bool) -> v1::LoginProfi
     v1::LoginProfile { reset_required, allows_reset: reset_required, ..profile }
 }
 
-fn show(identity: &Identity, user: Entity, profile: &v1::LoginProfile) -> LoginProfile {
+fn show(identity: &dyn Reader, user: Entity, profile: &v1::LoginProfile) -> LoginProfile {
     LoginProfile {
         user: name(identity, user),
         created: Timestamp::from_ms(profile.created_ms),
@@ -283,7 +255,7 @@ fn show(identity: &Identity, user: Entity, profile: &v1::LoginProfile) -> LoginP
 }
 
 pub(crate) fn get(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     OneLoginProfile { user }: &OneLoginProfile,
 ) -> Result<LoginProfile, Error> {
@@ -294,7 +266,7 @@ pub(crate) fn get(
 }
 
 pub(crate) fn update(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     UpdateLoginProfile { user, password, reset }: &UpdateLoginProfile,
 ) -> Result<Outcome, Error> {
@@ -330,7 +302,7 @@ pub(crate) fn update(
 }
 
 pub(crate) fn delete(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     OneLoginProfile { user }: &OneLoginProfile,
 ) -> Result<Outcome, Error> {
@@ -344,7 +316,7 @@ pub(crate) fn delete(
 }
 
 pub(crate) fn change_password(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     ChangePassword { old, new }: &ChangePassword,
 ) -> Result<Outcome, Error> {
@@ -364,14 +336,14 @@ pub(crate) fn change_password(
 }
 
 /// Returns a policy that stands for a user's right to change its password without an `Allow`.
-pub(crate) fn implied_permission(identity: &Identity, user: Entity) -> Option<policy::Source> {
+pub(crate) fn implied_permission(identity: &dyn Reader, user: Entity) -> Option<policy::Source> {
     static OWN: LazyLock<Arc<policy::Document>> = LazyLock::new(|| {
         let text = r#"{"Version": "2012-10-17", "Statement": {"Effect": "Allow",
             "Action": "iam:ChangePassword", "Resource": ["arn:aws:iam::*:user/${aws:username}",
             "arn:aws:iam::*:user/*/${aws:username}"]}}"#;
         policy::Document::parse_aws_managed(text).expect("the text is valid").into()
     });
-    let is_due = identity.read(&LOGIN_PROFILE, user).must()?.allows_reset;
+    let is_due = identity.narrow(&LOGIN_PROFILE, user)?.allows_reset;
     let name = if is_due { "the required reset" } else { "the password policy" }.to_owned();
     let (label, alternatives) = (policy::SourceLabel::Input { name }, vec![OWN.clone()]);
     (is_due || Rules::of(identity, user.account).let_users_change()).then_some(policy::Source {
@@ -384,7 +356,7 @@ pub(crate) fn implied_permission(identity: &Identity, user: Entity) -> Option<po
 /// Lets a user change its own password: if its policies allow that, or if they do not deny it and
 /// the account's password policy lets users do so. AWS: "Permitting IAM users to change their own
 /// passwords". A required reset lets a console session do so too.
-fn permit_change(identity: &Identity, ctx: &Ctx<'_>) -> Result<Entity, Error> {
+fn permit_change(identity: &dyn Reader, ctx: &Ctx<'_>) -> Result<Entity, Error> {
     const ACTION: &str = "iam:ChangePassword";
     if ctx.caller.principal == Principal::Root && ctx.caller.console().is_some() {
         return user_credential::owner(identity, ctx, ACTION, None);
@@ -393,7 +365,7 @@ fn permit_change(identity: &Identity, ctx: &Ctx<'_>) -> Result<Entity, Error> {
     ctx.caller.check_can_act(identity)?;
     ctx.caller.check_may_call(identity, ACTION)?;
     let user = Entity { account: ctx.caller.account, id };
-    let is_due = identity.read(&LOGIN_PROFILE, user).must().is_some_and(|it| it.allows_reset);
+    let is_due = identity.narrow(&LOGIN_PROFILE, user).is_some_and(|it| it.allows_reset);
     let is_due = is_due && ctx.caller.console().is_some();
     let let_users = is_due || Rules::of(identity, user.account).let_users_change();
     let extra = resource_tags(identity, user);
@@ -407,7 +379,7 @@ fn permit_change(identity: &Identity, ctx: &Ctx<'_>) -> Result<Entity, Error> {
         // A boundary that omits the action must not make the required reset impossible.
         let verdict = || decide_granted(identity, ctx, ACTION, arn.as_str(), &extra).verdict;
         if is_due && verdict() == (Verdict::ImplicitDeny { layer: Layer::Boundary }) {
-            footprint::note(|footprint| footprint.is_incomplete = true);
+            identity.with_footprint(|footprint| footprint.is_incomplete = true);
         } else {
             return Err(denied(identity, ctx, &decision, (ACTION, arn.as_str()), &extra));
         }

@@ -16,24 +16,25 @@ use model::{
 };
 use wire::v1;
 
+use super::{
+    totp,
+    user_credential::{check_owner, owner, owner_name},
+};
 use crate::{
-    Ctx, EntityType, Error, Identity, Listing, MfaRefusal, Obstacle, Outcome, Page, Principal,
-    Quota, Reply,
+    Ctx, EntityType, Error, Listing, MfaRefusal, Obstacle, Outcome, Page, Principal, Quota, Reader,
+    Reply,
     authz::authorize::{Extra, demand, demand_entity, request_tags, tag_keys},
+    call::writes::Writes,
     console::passkey::is_passkey,
-    credentials::{
-        totp,
-        user_credential::{check_owner, owner, owner_name},
-    },
+    facts::fact::Fact,
     iam::{
         tag::{self, AddTags, ListTags, RemoveTags, Tag},
         user::{self, GotUser},
     },
-    merge::fact::Fact,
+    reader::entities,
     state::{
-        Writes,
         entity::{self, Entity, page_key},
-        field::{MFA_COUNTER, MFA_OWNER, MFA_SEED},
+        field::{MFA_COUNTER, MFA_OWNER, MFA_SEED, secrets::seed_aad},
     },
 };
 
@@ -168,7 +169,7 @@ pub struct MfaDevice {
 
 impl SerialNumber {
     /// The device, if it may exist. One that must not be relied on is found by its unique id too.
-    fn find(&self, identity: &Identity, account: AccountId) -> Option<Entity> {
+    fn find(&self, identity: &dyn Reader, account: AccountId) -> Option<Entity> {
         let arn: Arn = self.0.parse().ok()?;
         if arn.account().parse() != Ok(account) || !arn.resource().starts_with("mfa/") {
             return None;
@@ -178,7 +179,7 @@ impl SerialNumber {
         rival.or_else(|| identity.find_by_arn(account, KIND, name, &arn))
     }
 
-    fn may_find(&self, identity: &Identity, account: AccountId) -> Result<Entity, Error> {
+    fn may_find(&self, identity: &dyn Reader, account: AccountId) -> Result<Entity, Error> {
         let missing = || Error::NoSuchEntity { noun: EntityType::MfaDevice, name: self.0.clone() };
         self.find(identity, account).ok_or_else(missing)
     }
@@ -190,7 +191,7 @@ impl SerialNumber {
     /// Authorizes the caller for an action on the device, then finds it.
     fn demand(
         &self,
-        identity: &Identity,
+        identity: &dyn Reader,
         ctx: &Ctx<'_>,
         action: &str,
         extra: Extra,
@@ -205,8 +206,8 @@ impl SerialNumber {
 }
 
 /// For whom a device is enabled, beyond doubt: both must be able to act.
-pub(crate) fn enabled_for(identity: &Identity, device: Entity) -> Option<UniqueId> {
-    let id: UniqueId = identity.read(&MFA_OWNER, device).must()?.text.parse().ok()?;
+pub(crate) fn enabled_for(identity: &dyn Reader, device: Entity) -> Option<UniqueId> {
+    let id: UniqueId = identity.narrow(&MFA_OWNER, device)?.text.parse().ok()?;
     let owner = Entity { account: device.account, id };
     let is_root = id.kind() == Some(UniqueIdKind::Root);
     let may = identity.can_act(device) && (is_root || identity.can_act(owner));
@@ -214,44 +215,39 @@ pub(crate) fn enabled_for(identity: &Identity, device: Entity) -> Option<UniqueI
 }
 
 /// For whom a device may be enabled.
-pub(crate) fn owners(identity: &Identity, device: Entity) -> Vec<UniqueId> {
+pub(crate) fn owners(identity: &dyn Reader, device: Entity) -> Vec<UniqueId> {
     let owner = identity.read(&MFA_OWNER, device);
     owner.may().filter_map(|owner| owner.text.parse().ok()).collect()
 }
 
 /// The devices that may be enabled for a user or the root user.
-pub(crate) fn of(identity: &Identity, owner: Entity) -> impl Iterator<Item = Entity> {
+pub(crate) fn of(identity: &dyn Reader, owner: Entity) -> impl Iterator<Item = Entity> {
     let Entity { account, id } = owner;
     identity.index().devices(account, id).map(move |id| Entity { account, id })
 }
 
 /// How many devices there are, and how many of them may be enabled for somebody.
-pub(crate) fn counts(identity: &Identity, account: AccountId) -> (usize, usize) {
+pub(crate) fn counts(identity: &dyn Reader, account: AccountId) -> (usize, usize) {
     let devices = || identity.index().heads(account, KIND).map(|id| Entity { account, id });
     let in_use = devices().filter(|device| identity.read(&MFA_OWNER, *device).is_possible());
     (devices().count(), in_use.count())
 }
 
 /// Of several counters that of the greatest step.
-pub(crate) fn counter(identity: &Identity, device: Entity) -> v1::MfaCounter {
-    let counter = identity.read(&MFA_COUNTER, device);
-    counter.may().copied().max_by_key(|counter| counter.last_step).unwrap_or_default()
-}
-
-pub(super) fn seed_aad(device: Entity) -> String {
-    format!("{}|{}|mfa_seed", device.account, device.id)
+pub(crate) fn counter(identity: &dyn Reader, device: Entity) -> v1::MfaCounter {
+    identity.narrow(&MFA_COUNTER, device).unwrap_or_default()
 }
 
 /// What a device's codes are made from, unless it is contested.
-fn seed(identity: &Identity, ctx: &Ctx<'_>, device: Entity) -> Option<Secret<Vec<u8>>> {
-    let seed = identity.read(&MFA_SEED, device);
-    ctx.keys.open(&seed_aad(device), seed.must()?.seed.as_ref()?)
+fn seed(identity: &dyn Reader, ctx: &Ctx<'_>, device: Entity) -> Option<Secret<Vec<u8>>> {
+    let seed = identity.narrow(&MFA_SEED, device)?;
+    ctx.keys.open(&seed_aad(device), seed.seed.as_ref()?)
 }
 
 /// The writes that use up the first of these steps, after all that were used, whose codes are
 /// given. `None` if there is none.
 fn use_codes(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     device: Entity,
     steps_each_way: u64,
@@ -269,7 +265,7 @@ fn use_codes(
 
 /// The counter after the code of a step that was not used, if it is right.
 pub(crate) fn use_code(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     device: Entity,
     code: &Secret<String>,
@@ -279,7 +275,7 @@ pub(crate) fn use_code(
 
 /// The device of a serial number, if it is enabled for the owner beyond doubt.
 pub(crate) fn enabled_device(
-    identity: &Identity,
+    identity: &dyn Reader,
     owner: Entity,
     serial: &SerialNumber,
 ) -> Option<Entity> {
@@ -290,7 +286,7 @@ pub(crate) fn enabled_device(
 /// Authorizes the caller for an action on a user, then finds it. AWS's model has the root user
 /// enable no device of its own: here it names itself by its account's id.
 fn named_owner(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     action: &str,
     name: &UserName,
@@ -305,7 +301,7 @@ fn named_owner(
 
 /// The same, of the caller itself if no user is named.
 fn named_or_own(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     action: &str,
     user: Option<&UserName>,
@@ -317,7 +313,11 @@ fn named_or_own(
 }
 
 /// The device of a user, or the refusal of one that cannot be the user's.
-fn own_device(identity: &Identity, owner: Entity, serial: &SerialNumber) -> Result<Entity, Error> {
+fn own_device(
+    identity: &dyn Reader,
+    owner: Entity,
+    serial: &SerialNumber,
+) -> Result<Entity, Error> {
     let device = serial.may_find(identity, owner.account)?;
     if owners(identity, device).contains(&owner.id) {
         return Ok(device);
@@ -326,7 +326,7 @@ fn own_device(identity: &Identity, owner: Entity, serial: &SerialNumber) -> Resu
 }
 
 pub(crate) fn create(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     CreateVirtualMfaDevice { name, path, tags }: &CreateVirtualMfaDevice,
 ) -> Result<Outcome, Error> {
@@ -346,7 +346,7 @@ pub(crate) fn create(
     let sealed = ctx.keys.seal(&seed_aad(device), &seed, ctx.entropy, "mfa-seed-nonce");
     let sealed = v1::MfaSeed { seed: Some(sealed.ok_or(Error::NoDataKey)?), passkey: None };
     let mut writes = Writes::new(account);
-    entity::create(&mut writes, device.id, ctx.now, name.as_str(), path.as_str());
+    entities::create(&mut writes, device.id, ctx.now, name.as_str(), path.as_str());
     writes.put(&MFA_SEED, device.id, &sealed);
     tag::put(&mut writes, device.id, tags);
     let alias = ctx.accounts.0.get(&account).and_then(|account| account.alias.as_ref());
@@ -361,7 +361,7 @@ pub(crate) fn create(
 }
 
 pub(crate) fn enable(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     TwoCodes { user, serial, codes: [first, second] }: &TwoCodes,
 ) -> Result<Outcome, Error> {
@@ -398,7 +398,7 @@ fn synchronized(ctx: &Ctx<'_>, used: v1::MfaCounter) -> v1::MfaCounter {
 }
 
 pub(crate) fn resync(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     TwoCodes { user, serial, codes: [first, second] }: &TwoCodes,
 ) -> Result<Outcome, Error> {
@@ -414,7 +414,7 @@ pub(crate) fn resync(
 
 /// Of a device that may be enabled for others too, their leave is needed as well.
 pub(crate) fn deactivate(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     OwnMfaDevice { user, serial }: &OwnMfaDevice,
 ) -> Result<Outcome, Error> {
@@ -433,7 +433,7 @@ pub(crate) fn deactivate(
 }
 
 /// Deactivates a device. A passkey cannot be enabled again, so this deletes it.
-pub(crate) fn remove_owner(writes: &mut Writes, identity: &Identity, device: Entity) {
+pub(crate) fn remove_owner(writes: &mut Writes, identity: &dyn Reader, device: Entity) {
     if is_passkey(identity, device) {
         writes.remove_entity(identity, device.id);
     }
@@ -441,7 +441,7 @@ pub(crate) fn remove_owner(writes: &mut Writes, identity: &Identity, device: Ent
 }
 
 pub(crate) fn delete(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     DeleteVirtualMfaDevice { serial }: &DeleteVirtualMfaDevice,
 ) -> Result<Outcome, Error> {
@@ -458,7 +458,7 @@ pub(crate) fn delete(
     Ok(Outcome::written(writes, Reply::Done))
 }
 
-fn show_own(identity: &Identity, owner: Entity, device: Entity) -> MfaDevice {
+fn show_own(identity: &dyn Reader, owner: Entity, device: Entity) -> MfaDevice {
     let user = owner_name(identity, owner);
     MfaDevice {
         user: user.map_or_else(|| owner.account.to_string(), |user| user.to_string()),
@@ -468,7 +468,7 @@ fn show_own(identity: &Identity, owner: Entity, device: Entity) -> MfaDevice {
 }
 
 pub(crate) fn get(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     OwnMfaDevice { user, serial }: &OwnMfaDevice,
 ) -> Result<MfaDevice, Error> {
@@ -478,7 +478,7 @@ pub(crate) fn get(
 }
 
 pub(crate) fn list(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     ListMfaDevices { user, page }: &ListMfaDevices,
 ) -> Result<Listing<MfaDevice>, Error> {
@@ -492,7 +492,7 @@ pub(crate) fn list(
 }
 
 pub(crate) fn list_virtual(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     ListVirtualMfaDevices { status, page }: &ListVirtualMfaDevices,
 ) -> Result<Listing<VirtualMfaDevice>, Error> {
@@ -524,7 +524,7 @@ pub(crate) fn list_virtual(
 }
 
 pub(crate) fn tag(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     AddTags { owner: serial, tags }: &AddTags<SerialNumber>,
 ) -> Result<Outcome, Error> {
@@ -534,7 +534,7 @@ pub(crate) fn tag(
 }
 
 pub(crate) fn untag(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     RemoveTags { owner: serial, keys }: &RemoveTags<SerialNumber>,
 ) -> Result<Outcome, Error> {
@@ -544,7 +544,7 @@ pub(crate) fn untag(
 }
 
 pub(crate) fn list_tags(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     ListTags { owner: serial, page }: &ListTags<SerialNumber>,
 ) -> Result<Listing<Tag>, Error> {

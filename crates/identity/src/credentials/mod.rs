@@ -5,7 +5,6 @@ pub mod api_key;
 pub(crate) mod certificate;
 pub mod creator;
 pub(crate) mod credential;
-pub(crate) mod first_key;
 pub mod instance;
 pub mod key_feed;
 pub mod login_profile;

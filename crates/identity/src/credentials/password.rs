@@ -13,7 +13,7 @@ use model::{AccountId, Entropy, Secret, UniqueId};
 use sha2::{Digest as _, Sha256};
 use wire::v1;
 
-use crate::KeyRing;
+use crate::{KeyRing, state::field::secrets::password_aad};
 
 /// Memory, in KiB, and passes. OWASP, "Password Storage Cheat Sheet": 19 MiB, 2 passes, 1 lane.
 const MEMORY_KIB: u32 = 19_456;
@@ -77,11 +77,6 @@ fn compute(text: &str, owner: UniqueId) -> Hash {
     Secret::new(hash)
 }
 
-/// What a password's hash is bound to.
-pub(super) fn aad(account: AccountId, owner: UniqueId) -> String {
-    format!("{account}|{owner}|password")
-}
-
 /// Seals a hash. `None` if the ring lacks its current key. `label` names the nonce's entropy.
 pub(crate) fn seal(
     keys: &KeyRing,
@@ -90,7 +85,7 @@ pub(crate) fn seal(
     entropy: &Entropy,
     label: &str,
 ) -> Option<v1::Sealed> {
-    keys.seal(&aad(account, owner), hash.expose(), entropy, label)
+    keys.seal(&password_aad(account, owner), hash.expose(), entropy, label)
 }
 
 /// Seals a hash again with a derived nonce, so that concurrent calls write equal bytes.
@@ -99,7 +94,8 @@ pub(crate) fn reseal(
     (account, owner): (AccountId, UniqueId),
     sealed: &v1::Sealed,
 ) -> Option<v1::Sealed> {
-    let (aad, entropy) = (aad(account, owner), Entropy::new(Sha256::digest(&sealed.nonce).into()));
+    let (aad, entropy) =
+        (password_aad(account, owner), Entropy::new(Sha256::digest(&sealed.nonce).into()));
     keys.seal(&aad, keys.open(&aad, sealed)?.expose(), &entropy, "password-nonce")
 }
 
@@ -110,7 +106,7 @@ pub(crate) fn is(
     sealed: Option<&v1::Sealed>,
     hash: &Hash,
 ) -> bool {
-    let opened = sealed.and_then(|sealed| keys.open(&aad(account, owner), sealed));
+    let opened = sealed.and_then(|sealed| keys.open(&password_aad(account, owner), sealed));
     let bytes = opened.and_then(|opened| <[u8; HASH_BYTES]>::try_from(&**opened.expose()).ok());
     bytes.is_some_and(|bytes| Secret::new(bytes) == *hash)
 }

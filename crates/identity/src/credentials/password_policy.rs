@@ -8,12 +8,13 @@
 //! **Must not know:** whose password it is.
 
 use model::{AccountId, UniqueId};
-use wire::{Message as _, v1};
+use wire::v1;
 
 use crate::{
-    Command, Ctx, EntityType, Error, Identity, Outcome, Reply,
+    Ctx, EntityType, Error, Outcome, Reader, Reply,
     authz::authorize::demand,
-    state::{Writes, entity::Entity, field::PASSWORD_POLICY},
+    call::writes::Writes,
+    state::{entity::Entity, field::PASSWORD_POLICY},
 };
 
 /// How many former passwords of a user are kept: AWS compares with no more.
@@ -84,10 +85,10 @@ pub(crate) struct Rules {
 }
 
 impl Rules {
-    pub(crate) fn of(identity: &Identity, account: AccountId) -> Self {
-        let read = identity.read(&PASSWORD_POLICY, owner(account));
-        let own = read.may().map(from_message).reduce(strictest);
-        Self { own, default: read.may_be_absent() }
+    pub(crate) fn of(identity: &dyn Reader, account: AccountId) -> Self {
+        let all = identity.narrow(&PASSWORD_POLICY, owner(account));
+        let own = all.values.iter().map(from_message).reduce(strictest);
+        Self { own, default: !all.is_certain }
     }
 
     /// Whether users may change their own password without a policy that allows it.
@@ -159,7 +160,7 @@ fn owner(account: AccountId) -> Entity {
     Entity { account, id: UniqueId::root(account) }
 }
 
-fn from_message(message: &v1::PasswordPolicy) -> PasswordPolicy {
+pub(crate) fn from_message(message: &v1::PasswordPolicy) -> PasswordPolicy {
     let v1::PasswordPolicy {
         minimum_length,
         require_symbols,
@@ -184,17 +185,6 @@ fn from_message(message: &v1::PasswordPolicy) -> PasswordPolicy {
     }
 }
 
-/// The call that writes such a value, or removes it.
-pub(crate) fn call(value: Option<&[u8]>) -> Option<Command> {
-    Some(match value {
-        Some(bytes) => {
-            let policy = from_message(&v1::PasswordPolicy::decode(bytes).ok()?);
-            Command::UpdateAccountPasswordPolicy(policy)
-        }
-        None => Command::DeleteAccountPasswordPolicy(DeletePasswordPolicy),
-    })
-}
-
 fn strictest(one: PasswordPolicy, other: PasswordPolicy) -> PasswordPolicy {
     let least = |a: Option<u32>, b: Option<u32>| a.into_iter().chain(b).min();
     PasswordPolicy {
@@ -211,7 +201,7 @@ fn strictest(one: PasswordPolicy, other: PasswordPolicy) -> PasswordPolicy {
 }
 
 pub(crate) fn update(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     policy: &PasswordPolicy,
 ) -> Result<Outcome, Error> {
@@ -249,7 +239,7 @@ fn missing(account: AccountId) -> Error {
 }
 
 pub(crate) fn delete(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     DeletePasswordPolicy: &DeletePasswordPolicy,
 ) -> Result<Outcome, Error> {
@@ -264,7 +254,7 @@ pub(crate) fn delete(
 }
 
 pub(crate) fn get(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     GetPasswordPolicy: &GetPasswordPolicy,
 ) -> Result<PasswordPolicy, Error> {

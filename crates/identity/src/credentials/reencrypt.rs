@@ -6,14 +6,11 @@
 
 use crdt::{Sibling, Value, Write};
 use model::{Credential, Key, KeyRef};
-use wire::{Message, transaction::Meta, v1};
+use wire::transaction::Meta;
 
-use super::{credential, mfa_device, password, server_certificate, service_credential};
 use crate::{
-    Ctx, Error, Identity, KeyRing, Outcome, Reply,
-    iam::saml_provider,
-    state::{entity::Entity, field},
-    sts::outbound_federation,
+    Ctx, Error, KeyRing, Outcome, Reader, Reply,
+    state::field::{self, secrets::SecretField},
 };
 
 /// The size at which a transaction takes no more secrets.
@@ -40,7 +37,7 @@ pub struct Scan {
 }
 
 /// Scans up to `slots_max` slots for secrets that do not use the data key `current`.
-pub fn scan(identity: &Identity, current: u32, after: Option<&[u8]>, slots_max: usize) -> Scan {
+pub fn scan(identity: &dyn Reader, current: u32, after: Option<&[u8]>, slots_max: usize) -> Scan {
     let mut scan = Scan::default();
     for (count, (key, _)) in (1..).zip(identity.state().slots_after(after).take(slots_max)) {
         let progress = progress(identity, current, &key);
@@ -55,7 +52,7 @@ pub fn scan(identity: &Identity, current: u32, after: Option<&[u8]>, slots_max: 
 }
 
 pub(crate) fn execute(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     ReencryptSecrets { slots }: &ReencryptSecrets,
 ) -> Result<Outcome, Error> {
@@ -99,7 +96,7 @@ enum Progress {
     InConflict,
 }
 
-fn progress(identity: &Identity, current: u32, key: &[u8]) -> Progress {
+fn progress(identity: &dyn Reader, current: u32, key: &[u8]) -> Progress {
     let Some(field) = SecretField::of(key) else { return Progress::Done };
     let (stored, read, doubts) = (identity.state().get(key), identity.slot(key), identity.doubts());
     let is_old = |sibling: &Sibling<Meta>| {
@@ -123,7 +120,7 @@ fn progress(identity: &Identity, current: u32, key: &[u8]) -> Progress {
     }
 }
 
-fn rewrite(identity: &Identity, keys: &KeyRing, key: &[u8]) -> Option<Write> {
+fn rewrite(identity: &dyn Reader, keys: &KeyRing, key: &[u8]) -> Option<Write> {
     let field = SecretField::of(key)?;
     let aad = (field.aad)(&KeyRef::from_bytes(key).ok()?);
     // A history entry counts if any sibling has it.
@@ -136,70 +133,10 @@ fn rewrite(identity: &Identity, keys: &KeyRing, key: &[u8]) -> Option<Write> {
     Some(Write { key: key.into(), value })
 }
 
-type Change<'a> = &'a mut dyn FnMut(&mut v1::Sealed) -> Option<()>;
-
-/// A field whose values hold an encrypted secret.
-pub(crate) struct SecretField {
-    /// Changes the secret in an encoded value. Returns `None` if it has none or the change fails.
-    edit: fn(&[u8], Change<'_>) -> Option<Vec<u8>>,
-    aad: fn(&KeyRef<'_>) -> String,
-}
-
-macro_rules! secret_field {
-    ($field:ident.$member:ident, $aad:expr) => {
-        pub(crate) const $field: SecretField = SecretField {
-            edit: |value, change| {
-                edit(&field::$field, value, |message| change(message.$member.as_mut()?))
-            },
-            aad: $aad,
-        };
-    };
-}
-
-secret_field!(ACCESS_KEY.secret, |key| credential::secret_aad(key.account, key.id));
-secret_field!(LOGIN_PROFILE.hash, |key| password::aad(key.account, key.id));
-secret_field!(USED_PASSWORD.hash, |key| password::aad(key.account, key.id));
-secret_field!(MFA_SEED.seed, |key| mfa_device::seed_aad(entity(key)));
-secret_field!(SERVICE_CREDENTIAL.secret, |key| {
-    service_credential::secret_aad(entity(key), key.qualifier)
-});
-secret_field!(SERVER_CERTIFICATE.private_key, |key| server_certificate::key_aad(entity(key)));
-secret_field!(SAML_PRIVATE_KEY.private_key, |key| {
-    saml_provider::key_aad(key.account, key.id, key.qualifier)
-});
-secret_field!(TOKEN_KEY.private_key, |key| {
-    outbound_federation::key_aad(key.account, key.qualifier)
-});
-
-impl SecretField {
-    fn of(key: &[u8]) -> Option<&'static Self> {
-        field::of(key).secret()
-    }
-
-    fn data_key(&self, value: &[u8]) -> Option<u32> {
-        let mut id = None;
-        (self.edit)(value, &mut |sealed| {
-            id = Some(sealed.data_key);
-            None
-        });
-        id
-    }
-}
-
-fn edit<M: Message + Default>(
-    _: &field::Field<M>,
-    value: &[u8],
-    change: impl FnOnce(&mut M) -> Option<()>,
-) -> Option<Vec<u8>> {
-    let mut message = M::decode(value).ok()?;
-    // Encoding would drop members that this release does not know.
-    let is_complete = message.encoded_len() == value.len();
-    change(&mut message)?;
-    is_complete.then(|| message.encode_to_vec())
-}
-
-fn entity(key: &KeyRef<'_>) -> Entity {
-    Entity { account: key.account, id: key.id }
+/// Returns true if the transaction only re-encrypts secrets.
+pub(crate) fn is_reencryption(meta: &Meta) -> bool {
+    matches!(meta.call.author.credential, Credential::Node(_))
+        && &*meta.call.action == "ReencryptSecrets"
 }
 
 #[cfg(test)]

@@ -10,19 +10,19 @@
 use model::{Arn, Path, Secret, ServerCertificateName, Timestamp, UniqueId, UniqueIdKind};
 use wire::v1;
 
+use super::{certificate::Certificate, private_key};
 use crate::{
-    Ctx, EntityType, Error, Identity, KeyRefusal, ListByPath, Listing, Outcome, Quota, Rename,
-    Reply,
+    Ctx, EntityType, Error, KeyRefusal, ListByPath, Listing, Outcome, Quota, Reader, Rename, Reply,
     authz::authorize::{demand, demand_named, request_tags},
-    credentials::{certificate::Certificate, private_key},
+    call::writes::Writes,
     iam::{
         tag::{self, Tag},
         user,
     },
+    reader::entities,
     state::{
-        Writes,
-        entity::{self, Entity, arn},
-        field::SERVER_CERTIFICATE,
+        entity::{Entity, arn},
+        field::{SERVER_CERTIFICATE, secrets::server_key_aad},
     },
 };
 
@@ -75,7 +75,11 @@ pub struct OneServerCertificate {
     pub name: ServerCertificateName,
 }
 
-fn show(identity: &Identity, entity: Entity, record: &v1::ServerCertificate) -> ServerCertificate {
+fn show(
+    identity: &dyn Reader,
+    entity: Entity,
+    record: &v1::ServerCertificate,
+) -> ServerCertificate {
     let face = identity.face(entity);
     let v1::ServerCertificate { body, chain, expires_ms, private_key: _ } = record;
     ServerCertificate {
@@ -122,7 +126,7 @@ fn check(
 }
 
 pub(crate) fn upload(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     command: &UploadServerCertificate,
 ) -> Result<Outcome, Error> {
@@ -139,13 +143,13 @@ pub(crate) fn upload(
     identity.name_is_free(account, (KIND, EntityType::ServerCertificate), name.as_str(), None)?;
     identity.allow(Quota::ServerCertificatesPerAccount, identity.count(account, KIND) + 1)?;
     let id = UniqueId::generate(KIND, ctx.entropy, "server-certificate-id");
-    let aad = key_aad(Entity { account, id });
+    let aad = server_key_aad(Entity { account, id });
     let key = private_key.expose().trim().as_bytes();
     let sealed = ctx.keys.seal(&aad, key, ctx.entropy, "server-certificate-nonce");
     let record =
         v1::ServerCertificate { private_key: Some(sealed.ok_or(Error::NoDataKey)?), ..record };
     let mut writes = Writes::new(account);
-    entity::create(&mut writes, id, ctx.now, name.as_str(), path.as_str());
+    entities::create(&mut writes, id, ctx.now, name.as_str(), path.as_str());
     writes.put(&SERVER_CERTIFICATE, id, &record);
     tag::put(&mut writes, id, tags);
     let shown = ServerCertificate {
@@ -162,12 +166,8 @@ pub(crate) fn upload(
     Ok(Outcome::written(writes, Reply::UploadServerCertificate(shown)))
 }
 
-pub(super) fn key_aad(Entity { account, id }: Entity) -> String {
-    format!("{account}|{id}|server_certificate_private_key")
-}
-
 pub(crate) fn get(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     OneServerCertificate { name }: &OneServerCertificate,
 ) -> Result<ServerCertificate, Error> {
@@ -180,7 +180,7 @@ pub(crate) fn get(
 }
 
 pub(crate) fn list(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     query: &ListByPath,
 ) -> Result<Listing<ServerCertificate>, Error> {
@@ -188,13 +188,12 @@ pub(crate) fn list(
     let resource = arn(account, KIND, query.path_prefix.as_str(), "");
     demand(identity, ctx, "iam:ListServerCertificates", resource.as_str(), &Vec::new())?;
     Ok(query.of(identity, account, KIND, |identity, entity| {
-        let read = identity.read(&SERVER_CERTIFICATE, entity);
-        show(identity, entity, read.shown().unwrap_or(&v1::ServerCertificate::default()))
+        show(identity, entity, &identity.narrow(&SERVER_CERTIFICATE, entity).unwrap_or_default())
     }))
 }
 
 pub(crate) fn update(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     command: &Rename<ServerCertificateName>,
 ) -> Result<Outcome, Error> {
@@ -202,7 +201,7 @@ pub(crate) fn update(
 }
 
 pub(crate) fn delete(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     OneServerCertificate { name }: &OneServerCertificate,
 ) -> Result<Outcome, Error> {

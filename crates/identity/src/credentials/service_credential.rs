@@ -14,20 +14,20 @@ use model::{Constraint, Entropy, Secret, Timestamp, UniqueIdKind, UserName, fold
 use policy::ContextValue;
 use wire::v1;
 
+use super::{
+    access_key::Status,
+    api_key,
+    user_credential::{self, UserCredential},
+};
 use crate::{
-    Ctx, EntityType, Error, Identity, KeyRing, Listing, Outcome, Page, Principal, Quota, Reply,
+    Ctx, EntityType, Error, KeyRing, Listing, Outcome, Page, Principal, Quota, Reader, Reply,
     authz::authorize::{Extra, demand, demand_entity, demand_named},
-    credentials::{
-        access_key::Status,
-        api_key,
-        user_credential::{self, UserCredential},
-    },
+    call::writes::Writes,
+    facts::fact::Fact,
     iam::user,
-    merge::fact::Fact,
     state::{
-        Writes,
         entity::{Entity, arn},
-        field::SERVICE_CREDENTIAL,
+        field::{SERVICE_CREDENTIAL, secrets::service_secret_aad},
     },
 };
 
@@ -218,7 +218,7 @@ pub(super) fn credential(owner: Entity, id: &str) -> UserCredential<'_, v1::Serv
 }
 
 fn show(
-    identity: &Identity,
+    identity: &dyn Reader,
     now: Timestamp,
     owner: Entity,
     id: &str,
@@ -268,13 +268,9 @@ fn seal(
     id: &str,
     secret: &Secret<String>,
 ) -> Result<v1::Sealed, Error> {
-    let aad = secret_aad(owner, id);
+    let aad = service_secret_aad(owner, id);
     let sealed = keys.seal(&aad, secret.expose().as_bytes(), entropy, "service-secret-nonce");
     sealed.ok_or(Error::NoDataKey)
-}
-
-pub(super) fn secret_aad(owner: Entity, id: &str) -> String {
-    format!("{}|{}|{id}|service_secret", owner.account, owner.id)
 }
 
 /// Generates a secret, and stores its hash or ciphertext in `record`.
@@ -313,7 +309,7 @@ fn fresh_name(user: &str, owner: Entity, taken: &[&v1::ServiceCredential]) -> St
 /// service name. A `Deny` on the key's own service name must hold too. The key can do much of an
 /// access key's work, so a policy that allows only keys for checks must not suffice.
 fn demand_for_secret(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     (action, mut extra): (&str, Extra),
     (owner, service): (Entity, &str),
@@ -328,7 +324,7 @@ fn demand_for_secret(
 }
 
 pub(crate) fn create(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     CreateServiceCredential { user, service, age }: &CreateServiceCredential,
 ) -> Result<Outcome, Error> {
@@ -376,7 +372,7 @@ pub(crate) fn create(
 }
 
 pub(crate) fn list(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     ListServiceCredentials { owners, service, page }: &ListServiceCredentials,
 ) -> Result<Listing<ServiceCredential>, Error> {
@@ -410,7 +406,7 @@ pub(crate) fn list(
 
 /// Authorizes an action on one credential, with its service as a condition key. Returns the owner.
 fn permit(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     action: &str,
     user: Option<&UserName>,
@@ -439,7 +435,7 @@ pub(crate) fn unknown_service(action: &str) -> Option<(String, ContextValue)> {
 }
 
 pub(crate) fn update(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     UpdateServiceCredential { user, id, status }: &UpdateServiceCredential,
 ) -> Result<Outcome, Error> {
@@ -451,7 +447,7 @@ pub(crate) fn update(
 /// A new secret settles which of two that were made at once is right; one that may be deleted stays
 /// so.
 pub(crate) fn reset(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     OneServiceCredential { user, id }: &OneServiceCredential,
 ) -> Result<Outcome, Error> {
@@ -478,13 +474,13 @@ pub(crate) fn reset(
 }
 
 pub(crate) fn delete(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     OneServiceCredential { user, id }: &OneServiceCredential,
 ) -> Result<Outcome, Error> {
     let action = "iam:DeleteServiceSpecificCredential";
     let owner = permit(identity, ctx, action, user.as_ref(), id)?;
     let mut writes = credential(owner, id).delete(identity)?;
-    crate::reports::api_key_use::forget(&mut writes, identity, owner, id);
+    crate::usage::api_key_use::forget(&mut writes, identity, owner, id);
     Ok(Outcome::written(writes, Reply::Done))
 }

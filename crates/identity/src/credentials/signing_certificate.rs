@@ -10,15 +10,16 @@ use base64::{Engine as _, engine::general_purpose::STANDARD};
 use model::{Timestamp, UniqueId, UniqueIdKind, UserName};
 use wire::v1;
 
+use super::{
+    access_key::Status,
+    certificate::Certificate,
+    user_credential::{self, UserCredential, owner_name},
+};
 use crate::{
-    Ctx, EntityType, Error, Identity, KeyRefusal, Listing, Outcome, Page, Quota, Reply,
-    credentials::{
-        access_key::Status,
-        certificate::Certificate,
-        user_credential::{self, UserCredential, owner_name},
-    },
-    merge::fact::Fact,
-    state::{Writes, entity::Entity, field::SIGNING_CERTIFICATE},
+    Ctx, EntityType, Error, KeyRefusal, Listing, Outcome, Page, Quota, Reader, Reply,
+    call::writes::Writes,
+    facts::fact::Fact,
+    state::{entity::Entity, field::SIGNING_CERTIFICATE},
 };
 
 /// AWS: `UploadSigningCertificate`.
@@ -79,17 +80,17 @@ fn certificate(owner: Entity, id: &str) -> UserCredential<'_, v1::SigningCertifi
 }
 
 /// How many certificates an owner may have.
-pub(crate) fn count(identity: &Identity, owner: Entity) -> usize {
+pub(crate) fn count(identity: &dyn Reader, owner: Entity) -> usize {
     user_credential::all(identity, &SIGNING_CERTIFICATE, owner).len()
 }
 
 /// Whether a certificate of an owner may be used.
-pub(crate) fn status(identity: &Identity, owner: Entity, id: &str) -> Status {
+pub(crate) fn status(identity: &dyn Reader, owner: Entity, id: &str) -> Status {
     certificate(owner, id).status(identity)
 }
 
 /// Whether anybody in the owner's account may have the certificate.
-fn is_taken(identity: &Identity, (owner, own): (Entity, &str), sha256: &[u8]) -> bool {
+fn is_taken(identity: &dyn Reader, (owner, own): (Entity, &str), sha256: &[u8]) -> bool {
     let account = owner.account;
     let users = identity.index().heads(account, UniqueIdKind::User);
     users.chain([UniqueId::root(account)]).any(|id| {
@@ -106,7 +107,7 @@ fn declare(writes: &mut Writes, owner: Entity, fact: Fact<'_>) {
 
 /// Claims a doubted certificate that a resolution keeps, as its upload did.
 pub(crate) fn claim(
-    identity: &Identity,
+    identity: &dyn Reader,
     writes: &mut Writes,
     own @ (owner, _): (Entity, &str),
     v1::SigningCertificate { sha256, .. }: &v1::SigningCertificate,
@@ -119,7 +120,7 @@ pub(crate) fn claim(
 }
 
 pub(crate) fn upload(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     UploadSigningCertificate { user, body }: &UploadSigningCertificate,
 ) -> Result<Outcome, Error> {
@@ -147,7 +148,7 @@ pub(crate) fn upload(
 }
 
 fn show(
-    identity: &Identity,
+    identity: &dyn Reader,
     owner: Entity,
     id: &str,
     record: Option<&v1::SigningCertificate>,
@@ -162,7 +163,7 @@ fn show(
 }
 
 pub(crate) fn list(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     ListSigningCertificates { user, page }: &ListSigningCertificates,
 ) -> Result<Listing<SigningCertificate>, Error> {
@@ -176,7 +177,7 @@ pub(crate) fn list(
 }
 
 pub(crate) fn update(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     UpdateSigningCertificate { user, id, status }: &UpdateSigningCertificate,
 ) -> Result<Outcome, Error> {
@@ -186,7 +187,7 @@ pub(crate) fn update(
 }
 
 pub(crate) fn delete(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     DeleteSigningCertificate { user, id }: &DeleteSigningCertificate,
 ) -> Result<Outcome, Error> {

@@ -9,16 +9,17 @@
 use model::{Constraint, Timestamp, UserName};
 use wire::v1;
 
+use super::{
+    access_key::Status,
+    rsa_public_key::{KeyError, RsaPublicKey},
+    user_credential::{self, UserCredential},
+};
 use crate::{
-    Ctx, EntityType, Error, Identity, KeyRefusal, Listing, Outcome, Page, Quota, Reply,
-    credentials::{
-        access_key::Status,
-        rsa_public_key::{KeyError, RsaPublicKey},
-        user_credential::{self, UserCredential},
-    },
+    Ctx, EntityType, Error, KeyRefusal, Listing, Outcome, Page, Quota, Reader, Reply,
+    call::writes::Writes,
+    facts::fact::Fact,
     iam::user,
-    merge::fact::Fact,
-    state::{Writes, entity::Entity, field::SSH_PUBLIC_KEY},
+    state::{entity::Entity, field::SSH_PUBLIC_KEY},
 };
 
 /// AWS: `UploadSSHPublicKey`.
@@ -120,7 +121,7 @@ fn key(owner: Entity, id: &str) -> UserCredential<'_, v1::SshPublicKey> {
 }
 
 fn metadata(
-    identity: &Identity,
+    identity: &dyn Reader,
     owner: Entity,
     id: &str,
     uploaded_ms: u64,
@@ -134,7 +135,7 @@ fn metadata(
 }
 
 pub(crate) fn upload(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     UploadSshPublicKey { user, body }: &UploadSshPublicKey,
 ) -> Result<Outcome, Error> {
@@ -169,7 +170,7 @@ pub(crate) fn upload(
 
 /// Claims the fingerprint of a doubted key that a resolution keeps, as its upload did.
 pub(crate) fn claim(
-    identity: &Identity,
+    identity: &dyn Reader,
     writes: &mut Writes,
     (owner, id): (Entity, &str),
     v1::SshPublicKey { fingerprint, .. }: &v1::SshPublicKey,
@@ -184,7 +185,7 @@ pub(crate) fn claim(
 }
 
 pub(crate) fn get(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     GetSshPublicKey { user, key_id, encoding }: &GetSshPublicKey,
 ) -> Result<SshPublicKey, Error> {
@@ -201,7 +202,7 @@ pub(crate) fn get(
 }
 
 pub(crate) fn list(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     ListSshPublicKeys { user, page }: &ListSshPublicKeys,
 ) -> Result<Listing<SshPublicKeyMetadata>, Error> {
@@ -214,7 +215,7 @@ pub(crate) fn list(
 }
 
 pub(crate) fn update(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     UpdateSshPublicKey { user, key_id, status }: &UpdateSshPublicKey,
 ) -> Result<Outcome, Error> {
@@ -223,7 +224,7 @@ pub(crate) fn update(
 }
 
 pub(crate) fn delete(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     DeleteSshPublicKey { user, key_id }: &DeleteSshPublicKey,
 ) -> Result<Outcome, Error> {

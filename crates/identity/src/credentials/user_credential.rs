@@ -10,22 +10,22 @@
 use model::{Entropy, UniqueId, UniqueIdKind, UserName};
 use wire::{Message, v1};
 
+use super::access_key::Status;
 use crate::{
-    Ctx, EntityType, Error, Identity, Principal, Read,
+    Ctx, EntityType, Error, Principal, Read, Reader,
     authz::authorize::{Extra, demand},
-    credentials::access_key::Status,
+    call::writes::Writes,
     iam::user,
     state::{
-        Writes,
         entity::Entity,
-        field::{CREDENTIAL_STATUS, Field},
+        field::{CREDENTIAL_STATUS, Field, Narrowed, readings::Certain},
     },
 };
 
 /// One credential.
 pub(crate) struct UserCredential<'a, M> {
     /// The field that holds it.
-    pub(crate) field: &'a Field<M>,
+    pub(crate) field: &'a Narrowed<M, Certain>,
     /// What errors call it.
     pub(crate) noun: EntityType,
     /// Whose it is.
@@ -35,7 +35,7 @@ pub(crate) struct UserCredential<'a, M> {
 }
 
 impl<M: Message + Default + Clone> UserCredential<'_, M> {
-    fn read(&self, identity: &Identity) -> Read<M> {
+    fn read(&self, identity: &dyn Reader) -> Read<M> {
         identity.read_of(self.field, self.owner, self.id)
     }
 
@@ -43,19 +43,19 @@ impl<M: Message + Default + Clone> UserCredential<'_, M> {
         Error::ConcurrentModification { noun: self.noun, name: self.id.to_owned() }
     }
 
-    fn check_possible(&self, identity: &Identity) -> Result<(), Error> {
+    fn check_possible(&self, identity: &dyn Reader) -> Result<(), Error> {
         let missing = Error::NoSuchEntity { noun: self.noun, name: self.id.to_owned() };
         if self.read(identity).is_possible() { Ok(()) } else { Err(missing) }
     }
 
     /// What is to be shown of one that may exist.
-    pub(crate) fn shown(&self, identity: &Identity) -> Result<M, Error> {
+    pub(crate) fn shown(&self, identity: &dyn Reader) -> Result<M, Error> {
         self.check_possible(identity)?;
         self.read(identity).shown().cloned().ok_or_else(|| self.contested())
     }
 
     /// What it says, of contested sides that to show, unless it may be deleted.
-    pub(crate) fn kept(&self, identity: &Identity) -> Result<M, Error> {
+    pub(crate) fn kept(&self, identity: &dyn Reader) -> Result<M, Error> {
         let read = self.read(identity);
         if read.is_possible() && read.may_be_absent() {
             return Err(self.contested());
@@ -64,23 +64,22 @@ impl<M: Message + Default + Clone> UserCredential<'_, M> {
     }
 
     /// Whether it may be used, for which its owner must be able to act.
-    pub(crate) fn status(&self, identity: &Identity) -> Status {
+    pub(crate) fn status(&self, identity: &dyn Reader) -> Status {
         let is_root = self.owner.id.kind() == Some(UniqueIdKind::Root);
-        match self.read(identity).must() {
+        match identity.narrow_of(self.field, self.owner, self.id) {
             Some(_) if is_root || identity.can_authenticate(self.owner) => self.switched(identity),
             Some(_) | None => Status::Inactive,
         }
     }
 
     /// Whether it may be used once it is beyond doubt.
-    pub(crate) fn switched(&self, identity: &Identity) -> Status {
-        let status = identity.read_of(&CREDENTIAL_STATUS, self.owner, self.id);
-        let active = status.must().is_some_and(|status| status.text == Status::Active.word());
+    pub(crate) fn switched(&self, identity: &dyn Reader) -> Status {
+        let active = identity.narrow_of(&CREDENTIAL_STATUS, self.owner, self.id);
         if active { Status::Active } else { Status::Inactive }
     }
 
     /// The writes of a new one, which is active. Its owner must be there.
-    pub(crate) fn put(&self, identity: &Identity, writes: &mut Writes, record: &M) {
+    pub(crate) fn put(&self, identity: &dyn Reader, writes: &mut Writes, record: &M) {
         writes.put_of(self.field, self.owner.id, self.id, record);
         self.put_status(writes, Status::Active);
         writes.reassert_head(identity, self.owner.id);
@@ -92,7 +91,7 @@ impl<M: Message + Default + Clone> UserCredential<'_, M> {
     }
 
     /// The writes that switch it.
-    pub(crate) fn switch(&self, identity: &Identity, status: Status) -> Result<Writes, Error> {
+    pub(crate) fn switch(&self, identity: &dyn Reader, status: Status) -> Result<Writes, Error> {
         self.check_possible(identity)?;
         self.read(identity).must().ok_or_else(|| self.contested())?;
         let mut writes = Writes::new(self.owner.account);
@@ -103,7 +102,7 @@ impl<M: Message + Default + Clone> UserCredential<'_, M> {
     }
 
     /// The writes that delete it.
-    pub(crate) fn delete(&self, identity: &Identity) -> Result<Writes, Error> {
+    pub(crate) fn delete(&self, identity: &dyn Reader) -> Result<Writes, Error> {
         self.check_possible(identity)?;
         let mut writes = Writes::new(self.owner.account);
         writes.remove_of(self.field, self.owner.id, self.id);
@@ -114,7 +113,7 @@ impl<M: Message + Default + Clone> UserCredential<'_, M> {
 
 /// All credentials of a kind that an owner may have, by id.
 pub(crate) fn all<M: Message + Default>(
-    identity: &Identity,
+    identity: &dyn Reader,
     field: &Field<M>,
     owner: Entity,
 ) -> Vec<(Box<str>, Read<M>)> {
@@ -129,7 +128,7 @@ pub(crate) fn fresh_id(prefix: &str, length: usize, entropy: &Entropy, label: &s
 /// Authorizes the caller for an action on an owner of credentials, itself if no user is named,
 /// then finds it.
 pub(crate) fn owner(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     action: &str,
     user: Option<&UserName>,
@@ -139,7 +138,7 @@ pub(crate) fn owner(
 
 /// [`owner`], with the call's own condition keys.
 pub(crate) fn owner_with(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     action: &str,
     user: Option<&UserName>,
@@ -154,7 +153,7 @@ pub(crate) fn owner_with(
 }
 
 /// Refuses an owner who must not be relied on.
-pub(crate) fn check_owner(identity: &Identity, owner: Entity) -> Result<(), Error> {
+pub(crate) fn check_owner(identity: &dyn Reader, owner: Entity) -> Result<(), Error> {
     match owner_name(identity, owner) {
         Some(name) => identity.must_be_meant(owner, EntityType::User, name.as_str()),
         None => Ok(()),
@@ -162,7 +161,7 @@ pub(crate) fn check_owner(identity: &Identity, owner: Entity) -> Result<(), Erro
 }
 
 /// The name of an owner, if it is no root user.
-pub(crate) fn owner_name(identity: &Identity, owner: Entity) -> Option<UserName> {
+pub(crate) fn owner_name(identity: &dyn Reader, owner: Entity) -> Option<UserName> {
     let is_root = owner.id.kind() == Some(UniqueIdKind::Root);
     (!is_root).then(|| identity.face(owner).typed_name())
 }

@@ -9,7 +9,7 @@ use model::{Credential, Timestamp};
 
 use super::api_key;
 use crate::{
-    Caller, Identity,
+    Caller, Reader,
     state::{
         changes::{Bucket, ChangePosition, ENDED_SESSIONS, of_entity, of_name},
         entity::Entity,
@@ -30,7 +30,7 @@ pub struct ValidCaller {
 
 impl ValidCaller {
     /// Returns `None` if the principal cannot act, or the credential is revoked or has expired.
-    pub fn new(identity: &Identity, caller: Caller, now: Timestamp) -> Option<Self> {
+    pub fn new(identity: &dyn Reader, caller: Caller, now: Timestamp) -> Option<Self> {
         caller.check_can_act(identity).ok()?;
         let expires = match api_key::of_caller(identity, &caller) {
             Some(key) => (key.expires_ms > 0).then(|| Timestamp::from_ms(key.expires_ms)),
@@ -53,14 +53,14 @@ impl ValidCaller {
     }
 
     /// Returns [`Caller::arn`] in this state.
-    pub(crate) fn arn(&self, identity: &Identity) -> String {
+    pub(crate) fn arn(&self, identity: &dyn Reader) -> String {
         let read = || self.caller.arn(identity).into();
         let is_unchanged = self.is_unchanged(identity, ChangePosition(self.validated_at));
         if is_unchanged { self.arn.get_or_init(read).clone() } else { read() }
     }
 
     /// Returns true if the caller is certainly still valid. Otherwise, call [`Self::new`] again.
-    pub fn is_current(&self, identity: &Identity, now: Timestamp) -> bool {
+    pub fn is_current(&self, identity: &dyn Reader, now: Timestamp) -> bool {
         !self.has_expired(now)
             && match &self.dependencies {
                 Some(buckets) => !identity.changes().any_after(self.validated_at, buckets),
@@ -69,7 +69,11 @@ impl ValidCaller {
     }
 
     /// Returns true if nothing that makes a current caller valid has changed after `position`.
-    pub fn is_unchanged(&self, identity: &Identity, ChangePosition(since): ChangePosition) -> bool {
+    pub fn is_unchanged(
+        &self,
+        identity: &dyn Reader,
+        ChangePosition(since): ChangePosition,
+    ) -> bool {
         let (changes, buckets) = (identity.changes(), self.dependencies.as_deref());
         buckets.map_or(changes.now() == since, |buckets| !changes.any_after(since, buckets))
     }
@@ -81,7 +85,7 @@ impl ValidCaller {
 }
 
 /// INVARIANT: covers every entity and name that [`Caller::check_can_act`] reads.
-fn dependencies(identity: &Identity, caller: &Caller) -> Option<Vec<Bucket>> {
+fn dependencies(identity: &dyn Reader, caller: &Caller) -> Option<Vec<Bucket>> {
     let access_key = match (&caller.credential, &caller.session) {
         (Credential::AccessKey(key), None) => Some(*key),
         // An API key is a field of its user.

@@ -6,7 +6,7 @@ use model::AccountId;
 
 use super::{Kind, Subject};
 use crate::{
-    Identity, Read,
+    Read, Reader,
     credentials::mfa_device,
     iam::{attachment, boundary, group, inline},
     state::{
@@ -18,7 +18,7 @@ use crate::{
 /// Returns the names and ids under the parameters that IAM's own removals have for them. It checks
 /// no permission.
 pub fn belongings(
-    identity: &Identity,
+    identity: &dyn Reader,
     account: AccountId,
     Subject { kind, id }: Subject,
 ) -> BTreeMap<&'static str, Vec<String>> {

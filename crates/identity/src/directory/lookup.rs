@@ -11,8 +11,8 @@ use super::{
     profile::Identifier,
 };
 use crate::{
-    Caller, Identity, NameKey, Principal,
-    merge::name_claims::Contenders,
+    Caller, NameKey, Principal, Reader,
+    reader::names::Contenders,
     state::{entity::Entity, field::NAME},
 };
 
@@ -26,19 +26,19 @@ pub enum UserKey {
 }
 
 /// Returns the user as a caller without a credential of its own. The user may be disabled.
-pub fn find_user(identity: &Identity, account: AccountId, key: &UserKey) -> Option<Caller> {
+pub fn find_user(identity: &dyn Reader, account: AccountId, key: &UserKey) -> Option<Caller> {
     let principal = Principal::User(holder(identity, account, key)?.id);
     Some(Caller { account, principal, credential: Credential::Node(0), session: None })
 }
 
 /// Returns the ARN of the user with this key.
-pub fn user_arn(identity: &Identity, account: AccountId, key: &UserKey) -> Option<Arn> {
+pub fn user_arn(identity: &dyn Reader, account: AccountId, key: &UserKey) -> Option<Arn> {
     Some(identity.face(holder(identity, account, key)?).arn)
 }
 
 /// Returns the ARN of the user or role with this IAM name, whatever its path.
 pub fn arn_by_name(
-    identity: &Identity,
+    identity: &dyn Reader,
     account: AccountId,
     kind: UniqueIdKind,
     name: &str,
@@ -48,12 +48,12 @@ pub fn arn_by_name(
 }
 
 /// Returns true if a user may have this key, or a name that differs only in letter case.
-pub(crate) fn may_name_user(identity: &Identity, account: AccountId, key: &UserKey) -> bool {
+pub(crate) fn may_name_user(identity: &dyn Reader, account: AccountId, key: &UserKey) -> bool {
     indexed(identity, account, key).next().is_some()
 }
 
 /// Returns true if the user's name or external id ends with the key, in any letter case.
-pub(crate) fn has_key_at_end(identity: &Identity, user: Entity, key: &UserKey) -> bool {
+pub(crate) fn has_key_at_end(identity: &dyn Reader, user: Entity, key: &UserKey) -> bool {
     let (texts, wanted) = match key {
         UserKey::Name(name) => {
             let own = identity.face(user).name;
@@ -67,7 +67,7 @@ pub(crate) fn has_key_at_end(identity: &Identity, user: Entity, key: &UserKey) -
 }
 
 /// Returns each name and id by which another system may know a user.
-pub(crate) fn keys_of(identity: &Identity, user: Entity) -> Vec<UserKey> {
+pub(crate) fn keys_of(identity: &dyn Reader, user: Entity) -> Vec<UserKey> {
     let own = identity.read(&NAME, user);
     let names = own.may().map(|it| it.text.clone()).chain(Identifier::Name.texts(identity, user));
     let ids = Identifier::ExternalId.texts(identity, user).into_iter().filter(|it| !it.is_empty());
@@ -80,7 +80,7 @@ pub(crate) fn keys_of(identity: &Identity, user: Entity) -> Vec<UserKey> {
 
 /// Returns the users that may have this key.
 pub(crate) fn indexed(
-    identity: &Identity,
+    identity: &dyn Reader,
     account: AccountId,
     key: &UserKey,
 ) -> impl Iterator<Item = Entity> {
@@ -97,7 +97,7 @@ pub(crate) fn indexed(
         .filter(|user| user.id.kind() == Some(UniqueIdKind::User) && identity.may_exist(*user))
 }
 
-fn holder(identity: &Identity, account: AccountId, key: &UserKey) -> Option<Entity> {
+fn holder(identity: &dyn Reader, account: AccountId, key: &UserKey) -> Option<Entity> {
     let mut possible = indexed(identity, account, key)
         .filter(|user| !(matches!(key, UserKey::Name(_)) && has_lost_name(identity, *user)))
         .map(|user| (user, readings(identity, user, key)))
@@ -107,8 +107,8 @@ fn holder(identity: &Identity, account: AccountId, key: &UserKey) -> Option<Enti
 }
 
 /// Returns true if Raft gave the user's name to another user.
-fn has_lost_name(identity: &Identity, user: Entity) -> bool {
-    identity.read(&NAME, user).must().is_some_and(|name| {
+fn has_lost_name(identity: &dyn Reader, user: Entity) -> bool {
+    identity.narrow(&NAME, user).only().is_some_and(|name| {
         let name = NameKey::new(user.account, UniqueIdKind::User, &name.text);
         let contenders = identity.contenders(&name);
         matches!(contenders, Contenders::Quarantined { lost, .. } if lost.contains(&user))
@@ -116,7 +116,7 @@ fn has_lost_name(identity: &Identity, user: Entity) -> bool {
 }
 
 /// Returns, for each combination of the user's concurrent values, whether the user has the key.
-fn readings(identity: &Identity, user: Entity, key: &UserKey) -> Vec<bool> {
+fn readings(identity: &dyn Reader, user: Entity, key: &UserKey) -> Vec<bool> {
     match key {
         UserKey::ExternalId(id) => {
             Identifier::ExternalId.texts(identity, user).iter().map(|it| it == id).collect()

@@ -7,32 +7,25 @@
 //! **Must not know:** SCIM's syntax, the meaning of a profile's attributes.
 
 mod belongings;
-pub(crate) mod deprovision;
 mod lookup;
-mod names;
+pub(crate) mod names;
 pub(crate) mod profile;
-pub(crate) mod provision;
 mod read;
 pub(crate) mod released;
 
 pub use belongings::belongings;
 pub use lookup::{UserKey, arn_by_name, find_user, user_arn};
 pub(crate) use lookup::{has_key_at_end, indexed, keys_of, may_name_user};
-use model::{Key, UniqueId, UniqueIdKind};
-pub use names::{group_name, iam_name};
-pub use profile::ProfileChange;
-pub use provision::{GroupChange, Provision, UserChange, member_over_quota};
-pub use read::{Entry, Lookup, Memberships, changed, find, get, list, name_of};
+
+use model::{UniqueId, UniqueIdKind};
 
 use crate::{
-    Ctx, EntityType, Error, Identity, Outcome, Reply,
+    Ctx, EntityType, Error, Reader,
     authz::authorize::{demand, demand_entity},
-    merge::reliance,
-    state::{
-        Writes,
-        entity::{Entity, arn},
-    },
+    state::entity::{Entity, arn},
 };
+pub use names::{group_name, iam_name};
+pub use read::{Entry, Lookup, Memberships, changed, find, get, list, name_of};
 
 /// The kinds of entity that a directory manages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -82,7 +75,7 @@ pub struct Subject {
 }
 
 impl Subject {
-    fn find(self, identity: &Identity, ctx: &Ctx<'_>) -> Result<Entity, Error> {
+    pub(crate) fn find(self, identity: &dyn Reader, ctx: &Ctx<'_>) -> Result<Entity, Error> {
         let entity = Entity { account: ctx.caller.account, id: self.id };
         if self.id.kind() == Some(self.kind.id_kind()) && identity.may_exist(entity) {
             return Ok(entity);
@@ -91,7 +84,12 @@ impl Subject {
     }
 
     /// Authorizes an action on the entity, and only then reports that it is missing.
-    fn demand(self, identity: &Identity, ctx: &Ctx<'_>, action: &str) -> Result<Entity, Error> {
+    pub(crate) fn demand(
+        self,
+        identity: &dyn Reader,
+        ctx: &Ctx<'_>,
+        action: &str,
+    ) -> Result<Entity, Error> {
         let found = self.find(identity, ctx);
         if let Ok(entity) = found {
             demand_entity(identity, ctx, action, entity, Vec::new())?;
@@ -100,46 +98,5 @@ impl Subject {
             demand(identity, ctx, action, arn.as_str(), &Vec::new())?;
         }
         found
-    }
-}
-
-/// Collects the writes of several authorized steps into one transaction.
-struct Batch<'a> {
-    identity: &'a Identity,
-    ctx: &'a Ctx<'a>,
-    writes: Writes,
-    /// The actions that the caller needed.
-    actions: Vec<&'static str>,
-}
-
-impl<'a> Batch<'a> {
-    fn new(identity: &'a Identity, ctx: &'a Ctx<'a>) -> Self {
-        Self { identity, ctx, writes: Writes::new(ctx.caller.account), actions: Vec::new() }
-    }
-
-    fn demand(&mut self, action: &'static str, subject: Subject) -> Result<Entity, Error> {
-        self.actions.push(action);
-        subject.demand(self.identity, self.ctx, action)
-    }
-
-    /// Adds the outcome of an IAM command, and returns its reply.
-    fn add(&mut self, outcome: Outcome) -> Reply {
-        let Outcome::Write { writes, reply } = outcome else {
-            unreachable!("users and groups are in the data plane")
-        };
-        self.include(writes);
-        reply
-    }
-
-    fn include(&mut self, writes: Vec<crdt::Write>) {
-        for crdt::Write { key, value } in writes {
-            self.writes.put_bytes(&Key::from_bytes(&key).expect("a command encoded it"), value);
-        }
-    }
-
-    fn finish(self, reply: Reply) -> Result<Outcome, Error> {
-        let mut writes = self.writes.finish();
-        reliance::tell(self.identity, self.ctx, &self.actions, &mut writes)?;
-        Ok(Outcome::Write { writes, reply })
     }
 }

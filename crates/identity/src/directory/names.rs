@@ -8,7 +8,7 @@ use model::{AccountId, GroupName, UniqueId, UserName, fold};
 use sha2::{Digest as _, Sha256};
 
 use super::{Kind, profile::current_name};
-use crate::{Identity, NameKey, iam::user::NEW_NAME_CHARS_MAX, state::entity::Entity};
+use crate::{NameKey, Reader, iam::user::NEW_NAME_CHARS_MAX, state::entity::Entity};
 
 /// Returns the preferred IAM name for a group's name in a directory. Spaces become hyphens. A name
 /// that is still invalid keeps its ASCII words and gains a hash, which keeps different names apart.
@@ -21,7 +21,7 @@ pub fn group_name(display_name: &str) -> GroupName {
 /// Chooses the IAM name for a new entity, or for the entity `renamed`. If another entity has this
 /// directory name, the result is that entity's IAM name, so that the write is refused.
 pub fn iam_name(
-    identity: &Identity,
+    identity: &dyn Reader,
     account: AccountId,
     kind: Kind,
     name: &str,
@@ -55,7 +55,7 @@ pub(super) fn candidates(kind: Kind, name: &str) -> [String; 2] {
 
 /// Returns an entity's name in the directory. The profile's name counts until an IAM call renames
 /// the entity.
-pub(super) fn directory_name(identity: &Identity, entity: Entity) -> String {
+pub(crate) fn directory_name(identity: &dyn Reader, entity: Entity) -> String {
     let name = identity.face(entity).name;
     current_name(identity, entity, &name).unwrap_or(name)
 }

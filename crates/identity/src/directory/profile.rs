@@ -8,7 +8,6 @@
 //! identifier hides only those values of the combined profile that its writer saw.
 
 mod choice;
-mod write;
 
 use std::collections::BTreeMap;
 
@@ -18,10 +17,10 @@ use serde_json::{Map, Value};
 use wire::{Message, transaction::Meta, v1};
 
 pub(crate) use self::choice::{complete_choice, side_in_words, withholds_nothing};
-pub use self::write::ProfileChange;
 use super::names::is_current;
 use crate::{
-    Identity,
+    Reader,
+    call::writes::Writes,
     state::{
         entity::Entity,
         field::{DIRECTORY_ATTRIBUTE, DIRECTORY_NAME, DIRECTORY_PROFILE, EXTERNAL_ID, Field},
@@ -30,17 +29,17 @@ use crate::{
 
 /// A value by which a JWT or a proxy's header names a user.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Identifier {
+pub(crate) enum Identifier {
     ExternalId,
     /// The name in the directory, if it differs from the IAM name.
     Name,
 }
 
 impl Identifier {
-    const ALL: [Self; 2] = [Self::ExternalId, Self::Name];
+    pub(crate) const ALL: [Self; 2] = [Self::ExternalId, Self::Name];
 
     /// Returns each text that the identifier may have. An empty one means that it has none.
-    pub(super) fn texts(self, identity: &Identity, entity: Entity) -> Vec<String> {
+    pub(crate) fn texts(self, identity: &dyn Reader, entity: Entity) -> Vec<String> {
         let (combined, mut texts) = (combined(identity, entity), Vec::new());
         for side in self.sides(identity, entity) {
             let Some(v1::DirectoryIdentifier { text, replaces }) = side else {
@@ -54,14 +53,18 @@ impl Identifier {
         distinct(texts)
     }
 
-    fn field(self) -> &'static Field<v1::DirectoryIdentifier> {
+    pub(crate) fn field(self) -> &'static Field<v1::DirectoryIdentifier> {
         match self {
             Self::ExternalId => &EXTERNAL_ID,
             Self::Name => &DIRECTORY_NAME,
         }
     }
 
-    fn sides(self, identity: &Identity, entity: Entity) -> Vec<Option<v1::DirectoryIdentifier>> {
+    pub(crate) fn sides(
+        self,
+        identity: &dyn Reader,
+        entity: Entity,
+    ) -> Vec<Option<v1::DirectoryIdentifier>> {
         sides(identity, &self.field().key(entity.account, entity.id))
     }
 
@@ -73,7 +76,7 @@ impl Identifier {
     }
 
     /// Returns its distinct texts in the sides of a combined profile.
-    fn texts_in(self, combined: &[Option<v1::DirectoryProfile>]) -> Vec<String> {
+    pub(crate) fn texts_in(self, combined: &[Option<v1::DirectoryProfile>]) -> Vec<String> {
         let text =
             |side: &Option<_>| side.as_ref().map_or_else(String::new, |it| self.of(it).clone());
         distinct(combined.iter().map(text).collect())
@@ -81,7 +84,7 @@ impl Identifier {
 }
 
 /// Returns the profile to show. Of concurrent values, it prefers one that is not doubted.
-pub(crate) fn shown(identity: &Identity, entity: Entity) -> v1::DirectoryProfile {
+pub(crate) fn shown(identity: &dyn Reader, entity: Entity) -> v1::DirectoryProfile {
     let first = |it: Identifier| it.texts(identity, entity).into_iter().find(|it| !it.is_empty());
     let shown =
         |(name, values): (_, Vec<Option<_>>)| Some((name, values.into_iter().flatten().next()?));
@@ -94,13 +97,20 @@ pub(crate) fn shown(identity: &Identity, entity: Entity) -> v1::DirectoryProfile
 }
 
 /// Returns the name in the directory that belongs to this IAM name of the entity.
-pub(super) fn current_name(identity: &Identity, entity: Entity, iam_name: &str) -> Option<String> {
+pub(super) fn current_name(
+    identity: &dyn Reader,
+    entity: Entity,
+    iam_name: &str,
+) -> Option<String> {
     let mut names = Identifier::Name.texts(identity, entity).into_iter();
     names.find(|name| is_current(entity, name, iam_name))
 }
 
 /// Returns each value that each attribute may have. `None` is its absence.
-fn attributes(identity: &Identity, entity: Entity) -> BTreeMap<String, Vec<Option<Value>>> {
+pub(crate) fn attributes(
+    identity: &dyn Reader,
+    entity: Entity,
+) -> BTreeMap<String, Vec<Option<Value>>> {
     let combined = combined_attributes(identity, entity);
     let older = |name: &str| combined.iter().map(|it| it.get(name).cloned()).collect::<Vec<_>>();
     let names = combined.iter().flat_map(Map::keys);
@@ -117,27 +127,32 @@ fn attributes(identity: &Identity, entity: Entity) -> BTreeMap<String, Vec<Optio
     all
 }
 
-fn combined(identity: &Identity, entity: Entity) -> Vec<Option<v1::DirectoryProfile>> {
+pub(crate) fn combined(identity: &dyn Reader, entity: Entity) -> Vec<Option<v1::DirectoryProfile>> {
     sides(identity, &DIRECTORY_PROFILE.key(entity.account, entity.id))
 }
 
-fn combined_attributes(identity: &Identity, entity: Entity) -> Vec<Map<String, Value>> {
+pub(crate) fn combined_attributes(
+    identity: &dyn Reader,
+    entity: Entity,
+) -> Vec<Map<String, Value>> {
     let sides = combined(identity, entity).into_iter();
     sides.map(|side| from_text(&side.unwrap_or_default().attributes)).collect()
 }
 
 /// Decodes the [`ranked`] sides of a slot. An empty slot has one side, a removal. A value that
 /// cannot be decoded reads as an empty message, which identifies no user.
-fn sides<M: Message + Default>(identity: &Identity, key: &[u8]) -> Vec<Option<M>> {
+fn sides<M: Message + Default>(identity: &dyn Reader, key: &[u8]) -> Vec<Option<M>> {
     let decode = |side: &Sibling<Meta>| Some(M::decode(side.value.as_deref()?).unwrap_or_default());
     let sides: Vec<_> = ranked(identity, key).into_iter().map(decode).collect();
     if sides.is_empty() { vec![None] } else { sides }
 }
 
 /// Returns the sides of a slot: first those that are not doubted, and values before removals.
-fn ranked<'a>(identity: &'a Identity, key: &[u8]) -> Vec<&'a Sibling<Meta>> {
+pub(crate) fn ranked<'a>(identity: &'a dyn Reader, key: &[u8]) -> Vec<&'a Sibling<Meta>> {
     let mut sides: Vec<_> = identity.slot(key).iter().collect();
-    sides.sort_by_key(|side| (identity.doubter(key, &side.dot).is_some(), side.value.is_none()));
+    sides.sort_by_key(|side| {
+        (identity.doubts().doubter(key, &side.dot).is_some(), side.value.is_none())
+    });
     sides
 }
 
@@ -151,10 +166,42 @@ fn distinct(texts: Vec<String>) -> Vec<String> {
     distinct
 }
 
-fn from_text(attributes: &str) -> Map<String, Value> {
+pub(crate) fn from_text(attributes: &str) -> Map<String, Value> {
     serde_json::from_str(attributes).unwrap_or_default()
 }
 
 fn to_text(attributes: Map<String, Value>) -> String {
     if attributes.is_empty() { String::new() } else { Value::Object(attributes).to_string() }
+}
+
+/// Sets an identifier, and hides its texts in the combined profile.
+pub(crate) fn put_identifier(
+    writes: &mut Writes,
+    identity: &dyn Reader,
+    entity: Entity,
+    identifier: Identifier,
+    text: &str,
+) {
+    let mut replaces = identifier.texts_in(&combined(identity, entity));
+    if text.is_empty() && replaces == [""] {
+        return writes.remove_of(identifier.field(), entity.id, "");
+    }
+    // Equal concurrent calls must write equal bytes.
+    replaces.sort();
+    let value = v1::DirectoryIdentifier { text: text.to_owned(), replaces };
+    writes.put(identifier.field(), entity.id, &value);
+}
+
+/// Removes an attribute. A tombstone would uncover its value in the combined profile.
+pub(crate) fn remove_attribute(
+    writes: &mut Writes,
+    identity: &dyn Reader,
+    entity: Entity,
+    name: &str,
+) {
+    if combined_attributes(identity, entity).iter().any(|side| side.contains_key(name)) {
+        writes.put_of(&DIRECTORY_ATTRIBUTE, entity.id, name, &v1::Text::default());
+    } else {
+        writes.remove_of(&DIRECTORY_ATTRIBUTE, entity.id, name);
+    }
 }

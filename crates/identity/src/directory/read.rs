@@ -11,7 +11,7 @@ use super::{
     profile,
 };
 use crate::{
-    Ctx, Error, Identity, NameKey,
+    Ctx, Error, NameKey, Reader,
     authz::authorize::demand,
     iam::group,
     state::{
@@ -66,7 +66,7 @@ pub enum Lookup<'a> {
 /// # Errors
 /// Without `iam:ListUsers` or `iam:ListGroups`.
 pub fn find(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     kind: Kind,
     lookup: &Lookup<'_>,
@@ -93,7 +93,7 @@ pub fn find(
 /// # Errors
 /// As [`find`].
 pub fn list(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     kind: Kind,
     ids: &[UniqueId],
@@ -113,7 +113,7 @@ pub fn list(
 /// # Errors
 /// Without `iam:GetUser` or `iam:GetGroup`, or when it does not exist.
 pub fn get(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     subject: Subject,
     memberships: Memberships,
@@ -128,7 +128,7 @@ pub fn get(
 /// # Errors
 /// When it does not exist.
 pub fn changed(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     subject: Subject,
     memberships: Memberships,
@@ -151,16 +151,16 @@ pub fn changed(
 }
 
 /// Returns an entity's IAM name for an audit record, or its id if it has no name.
-pub fn name_of(identity: &Identity, account: AccountId, id: UniqueId) -> String {
+pub fn name_of(identity: &dyn Reader, account: AccountId, id: UniqueId) -> String {
     identity.face(Entity { account, id }).name
 }
 
-fn demand_list(identity: &Identity, ctx: &Ctx<'_>, kind: Kind) -> Result<(), Error> {
+fn demand_list(identity: &dyn Reader, ctx: &Ctx<'_>, kind: Kind) -> Result<(), Error> {
     let resource = arn(ctx.caller.account, kind.id_kind(), "/", "");
     demand(identity, ctx, &format!("iam:List{}s", kind.word()), resource.as_str(), &Vec::new())
 }
 
-fn summary(identity: &Identity, entity: Entity) -> Entry {
+fn summary(identity: &dyn Reader, entity: Entity) -> Entry {
     let created = identity.face(entity).created;
     let heads = identity.slot(&HEAD.key(entity.account, entity.id)).iter();
     Entry {

@@ -8,22 +8,20 @@ use std::collections::BTreeSet;
 
 use crdt::Write;
 use model::{AccountId, KeyRef, Timestamp, UniqueIdKind, fold};
-use wire::v1;
 
 use super::{UserKey, find_user, profile::Identifier};
 use crate::{
-    Identity,
+    Reader,
     authority::{pruned, revocation},
+    call::writes::Writes,
     state::{
-        Writes,
         entity::Entity,
         field::{self, NAME_RELEASED, SESSIONS_ENDED},
-        read::read,
     },
 };
 
 /// Adds marks for the keys of each user that the writes delete or rename.
-pub(crate) fn record(identity: &Identity, now: Timestamp, writes: &mut Vec<Write>) {
+pub(crate) fn record(identity: &dyn Reader, now: Timestamp, writes: &mut Vec<Write>) {
     let releases = |Write { key, value }: &Write| {
         field::of(key).releases_name().then_some(())?;
         let KeyRef { account, id, .. } = KeyRef::from_bytes(key).ok()?;
@@ -57,7 +55,7 @@ pub(crate) fn record(identity: &Identity, now: Timestamp, writes: &mut Vec<Write
 
 /// Returns true if a token may be that of a user that had the key before `holder`.
 pub(crate) fn may_be_of_former_holder(
-    identity: &Identity,
+    identity: &dyn Reader,
     (account, key): (AccountId, &UserKey),
     holder: Option<Entity>,
     issued: Timestamp,
@@ -70,7 +68,7 @@ pub(crate) fn may_be_of_former_holder(
     let is_of_former = |(slot, sides): (Box<[u8]>, _)| {
         let id = KeyRef::from_bytes(&slot).ok()?.qualifier.split_once(' ')?.1.parse().ok()?;
         let former = Some(Entity { account, id }).filter(|former| Some(*former) != holder)?;
-        let released_ms = read::<v1::Number, _>(sides).may().map(|at| at.number).max()?;
+        let released_ms = NAME_RELEASED.narrow(sides)?;
         // The provider may go on issuing tokens to a leaver.
         let more_ms = if holder.is_none() && has_left(identity, identity, former) {
             revocation::RETAIN_MS
@@ -86,13 +84,13 @@ pub(crate) fn may_be_of_former_holder(
 /// Returns true if a change lets the tokens with a user's former key fall back to a role earlier.
 /// `original` has the marks.
 pub(crate) fn is_lifted(
-    original: &Identity,
-    states: [&Identity; 2],
+    original: &dyn Reader,
+    states: [&dyn Reader; 2],
     user: Entity,
     now: Timestamp,
 ) -> bool {
     let is_recent = |(slot, sides): (Box<[u8]>, _)| {
-        let last = read::<v1::Number, _>(sides).may().map(|at| at.number).max();
+        let last = NAME_RELEASED.narrow(sides);
         KeyRef::from_bytes(&slot).is_ok_and(|key| key.qualifier.ends_with(user.id.as_str()))
             && last.is_some_and(|ms| now.ms() <= ms.saturating_add(revocation::RETAIN_MS))
     };
@@ -101,7 +99,7 @@ pub(crate) fn is_lifted(
 }
 
 /// Returns true if a user is disabled in `state`, or was deleted after it had been.
-fn has_left(marks: &Identity, state: &Identity, user: Entity) -> bool {
+fn has_left(marks: &dyn Reader, state: &dyn Reader, user: Entity) -> bool {
     let ended = marks.slot(&revocation::key(&SESSIONS_ENDED, user.account, user.id.as_str()));
     state.is_disabled(user)
         || state.may_be_deleted(user) && ended.iter().any(|side| side.value.is_some())

@@ -21,7 +21,7 @@ use wire::{
 
 use self::subjects::Subject;
 pub use self::{expiries::expiries, names::NameDecisions};
-use crate::{Identity, merge::reencrypted::is_reencryption, state::entity::Entity};
+use crate::{Identity, credentials::reencrypt::is_reencryption, state::entity::Entity};
 
 /// The cause of an event that a transaction's own writes produce.
 pub const CALL: &str = "call";
@@ -166,7 +166,9 @@ impl Source {
         account: AccountId,
     ) -> Self {
         let author = author_arn(identity, account, &meta.call.author).unwrap_or_default();
-        let action = api_action(meta.call.action.trim_end_matches(crate::merge::missed::NOT_FOUND));
+        let action = api_action(
+            meta.call.action.trim_end_matches(crate::state::index::call_kind::NOT_FOUND),
+        );
         let time_ms = meta.hlc.ms();
         Self { cause, dot, account, action, author, time_ms }
     }

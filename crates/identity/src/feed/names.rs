@@ -11,7 +11,7 @@ use super::{
 };
 use crate::{
     Identity, NameKey,
-    merge::name_claims::Contenders,
+    reader::names::Contenders,
     state::{entity::Entity, field},
 };
 

@@ -5,40 +5,35 @@
 //! new password or loss of the permission to ask.
 
 mod details;
-mod stored;
+pub(crate) mod stored;
 
 use std::collections::BTreeMap;
 
 use model::{AccountId, GroupName, UniqueId};
-use wire::{Message, v1};
+use wire::v1;
 
 pub use self::details::details;
-use self::stored::{APPROVED, CANCELLED, DENIED, PENDING, Request};
+use self::stored::{APPROVED, CANCELLED, DENIED, Request};
 use super::{
     group::{self, Membership},
-    timed::{Grant, GrantDuration, GrantFault, Link, Reason, Subject, Term, duration_key, term},
+    timed::{GrantDuration, Link, Reason, duration_key},
 };
 use crate::{
-    Authority, Command, Ctx, EntityType, Error, Identity, Outcome, Principal, Reply,
-    SelfServiceFault as Fault,
+    Ctx, Error, Outcome, Principal, Reader, Reply, SelfServiceFault as Fault,
     authority::federated_names,
-    authz::authorize::{
-        Extra, check_credential, decide, demand, demand_entity, demand_granted, demand_named,
-    },
+    authz::authorize::{Extra, check_credential, decide, demand, demand_entity, demand_granted},
+    call::{reliance, writes::Writes},
     console::refusal,
-    merge::{
-        doubt::standing,
-        fact::Fact,
-        footprint::{depend_on, without_copying},
-        missed::{follow_request, missed_grant},
-        reliance,
+    facts::fact::Fact,
+    state::{
+        entity::Entity,
+        field::{ACCESS_REQUEST, readings::Term},
     },
-    state::{Writes, entity::Entity, field::ACCESS_REQUEST},
 };
 
 pub(crate) const REQUEST: &str = "writ:RequestAccess";
 pub(crate) const GRANT: &str = "iam:AddUserToGroup";
-const PENDING_MS: u64 = 24 * 3_600_000;
+pub(crate) const PENDING_MS: u64 = 24 * 3_600_000;
 const RETAIN_MS: u64 = 30 * 86_400_000;
 pub(crate) const PENDING_PER_USER_MAX: usize = 10;
 /// The most requests of an account. One reply holds all of them.
@@ -49,9 +44,9 @@ const STORED_PER_USER_MAX: usize = 50;
 /// Asks for a group.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RequestAccess {
-    group: GroupName,
-    duration: GrantDuration,
-    reason: Reason,
+    pub(crate) group: GroupName,
+    pub(crate) duration: GrantDuration,
+    pub(crate) reason: Reason,
 }
 
 /// Approves, denies or cancels a request.
@@ -85,7 +80,7 @@ impl Decision {
 /// # Errors
 /// When the caller's credential is not valid.
 pub fn list(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     filter: &v1::ListAccessRequestsRequest,
 ) -> Result<Vec<v1::AccessRequest>, Error> {
@@ -122,105 +117,8 @@ pub(crate) fn arn(account: AccountId, id: &str) -> String {
     format!("arn:aws:writ::{account}:access-request/{id}")
 }
 
-pub(crate) fn create(
-    identity: &Identity,
-    ctx: &Ctx<'_>,
-    RequestAccess { group, duration, reason }: &RequestAccess,
-) -> Result<Outcome, Error> {
-    demand_named(identity, ctx, REQUEST, group, duration_key(duration.0))?;
-    let user = requester(ctx).ok_or(Fault::NotAUser)?;
-    let group = identity.must_find(user.account, group)?;
-    if reason.0.trim().is_empty() {
-        return Err(Fault::NoReason.into());
-    }
-    if is_permanent_member(identity, user, group) {
-        return Err(Fault::AlreadyMember.into());
-    }
-    let mut writes = make_room(identity, ctx, (user, group))?;
-    let id = ctx.entropy.text("access-request-id", b"0123456789abcdef", 16);
-    let shown = v1::AccessRequest {
-        arn: arn(user.account, &id),
-        id,
-        user: identity.face(user).arn.to_string(),
-        group: identity.face(group).arn.to_string(),
-        duration_seconds: duration.0,
-        reason: reason.0.clone(),
-        created_ms: ctx.now.ms(),
-        expires_ms: ctx.now.plus_ms(PENDING_MS).ms(),
-        status: PENDING.to_owned(),
-        is_own: true,
-        ..Default::default()
-    };
-    follow_request(&mut writes, &shown.id, (user, group));
-    let authority = Authority::of_request(identity, ctx, REQUEST);
-    save(
-        identity,
-        ctx,
-        Request { user, group, authority, shown },
-        (|it| Fact::Releases(it), REQUEST),
-        writes,
-    )
-}
-
-pub(crate) fn approve(
-    identity: &Identity,
-    ctx: &Ctx<'_>,
-    decision: &Decision,
-) -> Result<Outcome, Error> {
-    let mut request = stored::find(identity, ctx, &decision.id)?;
-    let asked = request.shown.duration_seconds;
-    let duration = decision.duration.unwrap_or(GrantDuration(asked));
-    demand_approver(identity, ctx, &request, duration.0)?;
-    let (authority, wanted) =
-        (Authority::decode(&request.authority), (request.group, duration_key(asked)));
-    request.close(identity, ctx, APPROVED, decision)?;
-    if !authority.is_some_and(|it| without_copying(|| it.admits_request(identity, wanted, ctx.now)))
-    {
-        return Err(Fault::NotEligible.into());
-    }
-    if duration.0 > asked {
-        return Err(Fault::LongerThanAsked(asked).into());
-    }
-    let (user, group) = (identity.face(request.user), identity.face(request.group));
-    // The grant finds both by name.
-    identity.must_be_meant(request.user, EntityType::User, &user.name)?;
-    identity.must_be_meant(request.group, EntityType::Group, &group.name)?;
-    let edge = Membership { group: group.typed_name(), user: user.typed_name() };
-    let reason = Reason(request.shown.reason.clone());
-    let grant = Box::new(Grant { subject: Subject::Membership(edge), duration, reason });
-    let mut all = Writes::new(ctx.caller.account);
-    match crate::execute(identity, ctx, &Command::CreateGrant(grant)) {
-        Ok(Outcome::Write { writes, reply: _ }) => {
-            let link = group::link(request.user, request.group);
-            let granted = writes.iter().find(|write| write.key == link.key());
-            let granted = granted.and_then(|it| v1::Tenure::decode(it.value.as_deref()?).ok());
-            all.include(writes);
-            // A concurrent approval for a shorter time may have come first.
-            if let Some(tenure) = granted {
-                link.put(&mut all, &v1::Tenure { only_extends: false, ..tenure });
-            }
-            request.shown.grant_ends_ms = ctx.now.plus_ms(duration.0 * 1000).ms();
-        }
-        // The user is already a member for longer.
-        Ok(Outcome::Control { .. })
-        | Err(Error::Grant(GrantFault::EndsLater(_) | GrantFault::Permanent(_))) => {}
-        Err(error) => return Err(error),
-    }
-    // A concurrent approval may have come first, and then an earlier removal here ended its grant.
-    let approval = format!("approval {}", request.shown.id);
-    all.declare(request.user.id, Fact::Overrules(&approval));
-    if !identity.slot(&group::link(request.user, request.group).key()).is_empty()
-        || missed_grant(identity, request.group, request.user)
-    {
-        all.declare(request.user.id, Fact::Follows(&approval));
-    }
-    all.declare(request.user.id, Fact::PasswordOf(request.user.id));
-    depend_on(standing::of(request.user.id));
-    save(identity, ctx, request, (|it| Fact::Follows(it), GRANT), all)
-}
-
 pub(crate) fn deny(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     decision: &Decision,
 ) -> Result<Outcome, Error> {
@@ -232,7 +130,7 @@ pub(crate) fn deny(
 }
 
 pub(crate) fn cancel(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     decision: &Decision,
 ) -> Result<Outcome, Error> {
@@ -246,14 +144,14 @@ pub(crate) fn cancel(
 /// Lets a user end the grant that its own request gave it, unless that lifts a `Deny` or a policy
 /// denies the removal. An error explains a refusal better than the missing permission does.
 pub(super) fn permit_return(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     edge: &Membership,
 ) -> Option<Result<(Link, Writes), Error>> {
     let user = requester(ctx).filter(|it| identity.face(*it).name == edge.user.as_str())?;
     let own = identity.may_find(user.account, &edge.user).ok().filter(|it| *it == user);
     let pair = (own?, identity.may_find(user.account, &edge.group).ok()?);
-    let request = without_copying(|| {
+    let request = identity.without_copying(|| {
         let all = stored::all(identity, ctx).into_iter().filter(|it| (it.user, it.group) == pair);
         let approved = all.map(|it| it.current(identity)).filter(|it| it.shown.status == APPROVED);
         approved.max_by_key(|it| it.shown.grant_ends_ms)
@@ -263,7 +161,7 @@ pub(super) fn permit_return(
         let has_left = group::link(pair.0, pair.1).read(identity).may().next().is_none();
         return has_left.then(|| refuse("This access has already ended."));
     }
-    if without_copying(|| details::access_of(identity, ctx, &request).limits()) {
+    if identity.without_copying(|| details::access_of(identity, ctx, &request).limits()) {
         return Some(refuse(
             "A Deny comes with this group, so only an approver can end the grant.",
         ));
@@ -276,17 +174,17 @@ pub(super) fn permit_return(
 }
 
 /// Returns the caller's user. A federated user's token stands for another person.
-pub(super) fn requester(ctx: &Ctx<'_>) -> Option<Entity> {
+pub(crate) fn requester(ctx: &Ctx<'_>) -> Option<Entity> {
     let is_user = matches!(ctx.caller.principal, Principal::User(_));
     ctx.caller.entity().filter(|_| is_user && ctx.caller.federated_name().is_none())
 }
 
-pub(super) fn is_permanent_member(identity: &Identity, user: Entity, group: Entity) -> bool {
-    matches!(term(&group::link(user, group).read(identity)), Term::Permanent)
+pub(crate) fn is_permanent_member(identity: &dyn Reader, user: Entity, group: Entity) -> bool {
+    matches!(Term::of(&group::link(user, group).read(identity)), Term::Permanent)
 }
 
-fn demand_approver(
-    identity: &Identity,
+pub(crate) fn demand_approver(
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     request: &Request,
     secs: u64,
@@ -301,7 +199,7 @@ fn demand_approver(
 }
 
 /// The requester needs no `Allow`, so that it can withdraw a request after losing the permission.
-fn demand_own(identity: &Identity, ctx: &Ctx<'_>, request: &Request) -> Result<(), Error> {
+fn demand_own(identity: &dyn Reader, ctx: &Ctx<'_>, request: &Request) -> Result<(), Error> {
     if !ctx.caller.users().any(|user| user == request.user) {
         return Err(refusal("Only the requester can cancel a request."));
     }
@@ -310,8 +208,8 @@ fn demand_own(identity: &Identity, ctx: &Ctx<'_>, request: &Request) -> Result<(
 }
 
 /// Checks the limits for a new request, and removes the oldest closed ones.
-fn make_room(
-    identity: &Identity,
+pub(crate) fn make_room(
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     (user, group): (Entity, Entity),
 ) -> Result<Writes, Error> {
@@ -341,8 +239,8 @@ fn make_room(
 }
 
 /// Stores a request. `relation` is the call's relation to the request's marker.
-fn save(
-    identity: &Identity,
+pub(crate) fn save(
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     request: Request,
     (relation, action): (fn(&str) -> Fact<'_>, &str),

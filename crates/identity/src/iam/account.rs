@@ -11,25 +11,25 @@ use std::{collections::BTreeMap, str::FromStr};
 use model::{AccountAlias, AccountId, Constraint, GroupName, Timestamp, UniqueId, UniqueIdKind};
 use wire::v1;
 
+use super::{
+    attachment::{self, AttachedPolicy},
+    group::{self, Group},
+    inline,
+    instance_profile::{self, InstanceProfile},
+    policy as managed,
+    policy::{Policy, PolicyVersion, Scope},
+    role::{self, Role},
+    timed::{self, Link},
+    user::{self, User},
+};
 use crate::{
-    ControlChange, Ctx, Error, Identity, Listing, Outcome, Page, Quota, Read, Reply,
+    ControlChange, Ctx, Error, Listing, Outcome, Page, Quota, Read, Reader, Reply,
     authz::{authorize::demand, effective::PolicyRef},
+    call::writes::Writes,
     credentials::{login_profile, mfa_device, signing_certificate},
-    iam::{
-        attachment::{self, AttachedPolicy},
-        group::{self, Group},
-        inline,
-        instance_profile::{self, InstanceProfile},
-        policy as managed,
-        policy::{Policy, PolicyVersion, Scope},
-        role::{self, Role},
-        timed::{self, Link},
-        user::{self, User},
-    },
     state::{
-        Writes,
         entity::Entity,
-        field::{self, POLICY_VERSION, TOKEN_VERSION},
+        field::{self, POLICY_VERSION, TOKEN_VERSION, readings},
     },
 };
 
@@ -199,7 +199,7 @@ pub struct Details {
 }
 
 pub(crate) fn create_alias(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     Alias { alias }: &Alias,
 ) -> Result<Outcome, Error> {
@@ -211,7 +211,7 @@ pub(crate) fn create_alias(
 }
 
 pub(crate) fn delete_alias(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     Alias { alias }: &Alias,
 ) -> Result<Outcome, Error> {
@@ -226,7 +226,7 @@ fn own_alias<'a>(ctx: &Ctx<'a>) -> Option<&'a AccountAlias> {
 }
 
 pub(crate) fn list_aliases(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     ListAliases { page }: &ListAliases,
 ) -> Result<Listing<AccountAlias>, Error> {
@@ -235,7 +235,7 @@ pub(crate) fn list_aliases(
 }
 
 pub(crate) fn set_token_version(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     SetTokenVersion { version }: &SetTokenVersion,
 ) -> Result<Outcome, Error> {
@@ -247,14 +247,13 @@ pub(crate) fn set_token_version(
     Ok(Outcome::written(writes, Reply::Done))
 }
 
-fn token_version(identity: &Identity, root: Entity) -> TokenVersion {
-    let read = identity.read(&TOKEN_VERSION, root);
-    let version = read.must().and_then(|text| text.text.parse().ok());
+fn token_version(identity: &dyn Reader, root: Entity) -> TokenVersion {
+    let version = identity.narrow(&TOKEN_VERSION, root).and_then(|text| text.text.parse().ok());
     version.unwrap_or(TokenVersion::V1)
 }
 
 pub(crate) fn summary(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     GetSummary: &GetSummary,
 ) -> Result<Summary, Error> {
@@ -310,17 +309,17 @@ pub(crate) fn summary(
     ]))
 }
 
-fn policies(identity: &Identity, owner: Entity, now: Timestamp) -> Policies {
+fn policies(identity: &dyn Reader, owner: Entity, now: Timestamp) -> Policies {
     let inline = inline::all(identity, owner).into_iter().map(|(_, policy)| policy).collect();
     let attached = attachment::all(identity, owner, |edge| !timed::has_ended(edge, now));
     let attached = attached.into_iter().map(|(_, (_, policy))| policy).collect();
     Policies { inline, attached, grants: grants(identity, owner, now) }
 }
 
-fn grants(identity: &Identity, holder: Entity, now: Timestamp) -> Vec<(Granted, Timestamp)> {
+fn grants(identity: &dyn Reader, holder: Entity, now: Timestamp) -> Vec<(Granted, Timestamp)> {
     let links = field::tenures().flat_map(|link| identity.read_all(link, holder));
     let grant = |(id, edge): (Box<str>, Read<v1::Tenure>)| {
-        let end = timed::first_to_end(&edge).filter(|_| !timed::has_ended(&edge, now))?;
+        let end = readings::first_to_end(&edge).filter(|_| !timed::has_ended(&edge, now))?;
         let link = Link { holder, target: id.parse().ok()? };
         let target = Entity { id: link.target, ..holder };
         let granted = if link.is_membership() {
@@ -343,7 +342,7 @@ enum Detailed {
 
 /// Lists each active grant with its end, which `writ import` keeps.
 pub(crate) fn details(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     query: &GetDetails,
 ) -> Result<Details, Error> {
@@ -353,7 +352,7 @@ pub(crate) fn details(
 
 /// Answers `GetAccountAuthorizationDetails` from an earlier state, and authorizes no caller.
 pub fn details_at(
-    identity: &Identity,
+    identity: &dyn Reader,
     account: AccountId,
     GetDetails { filter, page }: &GetDetails,
     now: Timestamp,
@@ -396,7 +395,7 @@ pub fn details_at(
 
 /// As [`details_at`], for one entity. The result is empty if an export does not list it.
 pub fn details_of(
-    identity: &Identity,
+    identity: &dyn Reader,
     account: AccountId,
     id: UniqueId,
     now: Timestamp,
@@ -415,7 +414,7 @@ pub fn details_of(
 }
 
 fn add(
-    identity: &Identity,
+    identity: &dyn Reader,
     account: AccountId,
     now: Timestamp,
     details: &mut Details,
@@ -430,7 +429,7 @@ fn add(
     }
 }
 
-fn add_entity(identity: &Identity, now: Timestamp, details: &mut Details, entity: Entity) {
+fn add_entity(identity: &dyn Reader, now: Timestamp, details: &mut Details, entity: Entity) {
     let policies = policies(identity, entity, now);
     match entity.id.kind() {
         Some(UniqueIdKind::User) => {

@@ -10,14 +10,14 @@ use std::collections::BTreeSet;
 use model::{AccountId, UniqueId};
 use policy::ContextValue;
 use thiserror::Error as ThisError;
-use wire::{Message, v1};
+use wire::v1;
 
+use super::timed::Reason;
 use crate::{
-    Command, Ctx, Error, Identity, Outcome, Reply, SelfServiceFault,
+    Ctx, Error, Outcome, Reader, Reply, SelfServiceFault,
     authz::authorize::demand,
-    console::enrolment,
-    iam::timed::Reason,
-    state::{Writes, entity::Entity, field::ACCOUNT_PROPERTY},
+    call::writes::Writes,
+    state::{entity::Entity, field::ACCOUNT_PROPERTY},
 };
 
 /// What can be set: whether consoles may make a role with `AcquireRole` for whoever needs one
@@ -25,7 +25,7 @@ use crate::{
 const ROLE_MANAGER: &str = "RoleManager/Enabled";
 
 /// A line for the sign-in pages that names the people to ask. The value `-` removes it.
-const HELP: &str = "SignIn/Help";
+pub(crate) const HELP: &str = "SignIn/Help";
 
 /// AWS: `GetAccountProperties`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -66,7 +66,7 @@ pub enum PropertyFault {
 
 /// Authorizes a call on properties, of which policies see the namespaces.
 fn demand_of<'a>(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     action: &str,
     keys: impl Iterator<Item = &'a str>,
@@ -90,25 +90,25 @@ fn root(ctx: &Ctx<'_>) -> Entity {
 }
 
 pub(crate) fn get(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     GetProperties: &GetProperties,
 ) -> Result<Vec<(String, String)>, Error> {
     demand_of(identity, ctx, "iam:GetAccountProperties", [ROLE_MANAGER].into_iter())?;
-    let read = identity.read_of(&ACCOUNT_PROPERTY, root(ctx), ROLE_MANAGER);
-    let value = read.must().map_or("false", |text| text.text.as_str());
+    let read = identity.narrow_of(&ACCOUNT_PROPERTY, root(ctx), ROLE_MANAGER).ok().flatten();
+    let value = read.as_ref().map_or("false", |text| text.text.as_str());
     let help = help(identity, ctx.caller.account).map(|text| (HELP.to_owned(), text));
     Ok([(ROLE_MANAGER.to_owned(), value.to_owned())].into_iter().chain(help).collect())
 }
 
 /// Returns the account's line for the sign-in pages, which anyone may read.
-pub fn help(identity: &Identity, account: AccountId) -> Option<String> {
+pub fn help(identity: &dyn Reader, account: AccountId) -> Option<String> {
     let root = Entity { account, id: UniqueId::root(account) };
-    Some(identity.read_of(&ACCOUNT_PROPERTY, root, HELP).must()?.text.clone())
+    Some(identity.narrow_of(&ACCOUNT_PROPERTY, root, HELP).ok()??.text)
 }
 
 pub(crate) fn put(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     PutProperties { properties }: &PutProperties,
 ) -> Result<Outcome, Error> {
@@ -145,17 +145,4 @@ fn check(key: &str, value: &str) -> Result<(), PropertyFault> {
         return Err(PropertyFault::Property);
     }
     if ["true", "false"].contains(&value) { Ok(()) } else { Err(PropertyFault::Value) }
-}
-
-/// The call that sets a property to a side of a conflict.
-pub(crate) fn call(key: &str, value: Option<&[u8]>) -> Option<Command> {
-    if key == enrolment::PROPERTY {
-        return Some(Command::SetMfaRequirement(value.is_some()));
-    }
-    let value = match value {
-        None if key == HELP => "-".to_owned(),
-        _ => v1::Text::decode(value?).ok()?.text,
-    };
-    let properties = vec![(key.to_owned(), value)];
-    Some(Command::PutAccountProperties(PutProperties { properties }))
 }

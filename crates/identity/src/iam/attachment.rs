@@ -13,20 +13,20 @@ use model::{AccountId, GroupName, RoleName, Timestamp, UniqueId, UniqueIdKind, U
 use policy::ContextValue;
 use wire::v1;
 
+use super::{
+    boundary,
+    policy::{PolicyArn, demand_policy},
+    service_linked_role::{check_attachable, check_modifiable},
+    timed::{Link, has_ended, is_grant},
+};
 use crate::{
-    Ctx, EntityType, Error, Identity, Listing, Outcome, Page, PathPrefix, PolicyOwner, Read, Reply,
+    Ctx, EntityType, Error, Listing, Outcome, Page, PathPrefix, PolicyOwner, Read, Reader, Reply,
     authz::{
         authorize::{Extra, demand_named},
         effective::PolicyRef,
     },
-    iam::{
-        boundary,
-        policy::{PolicyArn, demand_policy},
-        service_linked_role::{check_attachable, check_modifiable},
-        timed::{Link, has_ended, is_grant},
-    },
+    call::writes::Writes,
     state::{
-        Writes,
         entity::{Entity, page_key},
         field::ATTACHMENT,
     },
@@ -118,7 +118,7 @@ pub struct Entities {
 
 /// The condition keys of attaching and detaching.
 fn conditions<N: PolicyOwner>(
-    identity: &Identity,
+    identity: &dyn Reader,
     account: AccountId,
     owner: &N,
     policy: &PolicyArn,
@@ -130,13 +130,13 @@ fn conditions<N: PolicyOwner>(
 }
 
 /// Returns the stored ARN, because a caller can name a policy that has a rival by its id.
-fn authorized_arn(identity: &Identity, account: AccountId, policy: &PolicyArn) -> String {
+fn authorized_arn(identity: &dyn Reader, account: AccountId, policy: &PolicyArn) -> String {
     let found = policy.may_find(identity, account);
     found.map_or_else(|| policy.to_string(), |found| found.arn(identity))
 }
 
 pub(crate) fn attach<N: PolicyOwner>(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     edge: &Edge<N>,
 ) -> Result<Outcome, Error> {
@@ -146,7 +146,7 @@ pub(crate) fn attach<N: PolicyOwner>(
 }
 
 pub(crate) fn detach<N: PolicyOwner>(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     edge: &Edge<N>,
 ) -> Result<Outcome, Error> {
@@ -160,7 +160,7 @@ pub(crate) fn detach<N: PolicyOwner>(
 
 /// Authorizes the attachment, and returns all its writes except its own slot.
 pub(super) fn permit_attaching<N: PolicyOwner>(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     Edge { owner, policy }: &Edge<N>,
     mut keys: Extra,
@@ -184,7 +184,7 @@ pub(super) fn permit_attaching<N: PolicyOwner>(
 
 /// Authorizes the detachment, whether or not the policy is attached.
 pub(super) fn permit_detaching<N: PolicyOwner>(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     Edge { owner, policy }: &Edge<N>,
     mut keys: Extra,
@@ -207,7 +207,7 @@ pub(super) fn permit_detaching<N: PolicyOwner>(
 }
 
 /// An ended grant does not block its policy's deletion, and its denies apply until its removal.
-fn grant_of_deleted_policy(identity: &Identity, holder: Entity, arn: &PolicyArn) -> Option<Link> {
+fn grant_of_deleted_policy(identity: &dyn Reader, holder: Entity, arn: &PolicyArn) -> Option<Link> {
     let arn = authorized_arn(identity, holder.account, arn);
     let stored = identity.read_all(&ATTACHMENT, holder).into_iter();
     stored
@@ -223,7 +223,7 @@ fn not_attached(policy: &PolicyArn) -> Error {
 
 /// Returns the entities that may have the policy attached, except by a grant that has ended.
 pub(super) fn holders(
-    identity: &Identity,
+    identity: &dyn Reader,
     Entity { account, id: target }: Entity,
     now: Timestamp,
 ) -> impl Iterator<Item = UniqueId> {
@@ -233,7 +233,7 @@ pub(super) fn holders(
 
 /// Returns the policies that may be attached to an entity, with their page keys and paths.
 pub(crate) fn all(
-    identity: &Identity,
+    identity: &dyn Reader,
     owner: Entity,
     is_wanted: impl Fn(&Read<v1::Tenure>) -> bool,
 ) -> Vec<(String, (String, AttachedPolicy))> {
@@ -253,7 +253,7 @@ pub(crate) fn all(
 }
 
 pub(crate) fn list<N: PolicyOwner>(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     ListAttached { owner, path_prefix, page }: &ListAttached<N>,
 ) -> Result<Listing<AttachedPolicy>, Error> {
@@ -269,7 +269,7 @@ pub(crate) fn list<N: PolicyOwner>(
 }
 
 pub(crate) fn list_entities(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     ListEntities { policy, filter, usage, path_prefix, page }: &ListEntities,
 ) -> Result<Entities, Error> {

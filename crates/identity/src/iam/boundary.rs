@@ -10,17 +10,18 @@
 
 use model::{AccountId, UniqueId};
 use policy::ContextValue;
-use wire::{Message, v1};
+use wire::v1;
 
+use super::{policy::PolicyArn, service_linked_role::check_modifiable};
 use crate::{
-    Ctx, EntityName, EntityType, Error, Identity, Outcome, Reply,
+    Ctx, EntityName, EntityType, Error, Outcome, Reader, Reply,
     authz::{
         authorize::{Extra, demand_named},
         effective::PolicyRef,
     },
-    iam::{policy::PolicyArn, service_linked_role::check_modifiable},
-    merge::fact::Fact,
-    state::{Writes, entity::Entity, field::BOUNDARY},
+    call::writes::Writes,
+    facts::fact::Fact,
+    state::{entity::Entity, field::BOUNDARY},
 };
 
 /// AWS: `PutUserPermissionsBoundary`, `PutRolePermissionsBoundary`.
@@ -53,7 +54,7 @@ const ROLE_ACTIONS: [&str; 5] = [
 ];
 
 /// Returns the condition key for one of [`ROLE_ACTIONS`], whichever call needs that action.
-pub(crate) fn of_action(identity: &Identity, action: &str, entity: Entity) -> Extra {
+pub(crate) fn of_action(identity: &dyn Reader, action: &str, entity: Entity) -> Extra {
     if ROLE_ACTIONS.contains(&action) { of_entity(identity, entity) } else { Extra::new() }
 }
 
@@ -79,12 +80,16 @@ pub(crate) fn of_new(policy: Option<&PolicyArn>) -> Extra {
 }
 
 /// The condition key of a call on what a name names. It is unknown where the boundary is contested.
-pub(crate) fn of_owner<N: EntityName>(identity: &Identity, account: AccountId, owner: &N) -> Extra {
+pub(crate) fn of_owner<N: EntityName>(
+    identity: &dyn Reader,
+    account: AccountId,
+    owner: &N,
+) -> Extra {
     let entity = identity.find(account, N::KIND, &owner.to_string());
     entity.map(|entity| of_entity(identity, entity)).unwrap_or_default()
 }
 
-pub(crate) fn of_entity(identity: &Identity, entity: Entity) -> Extra {
+pub(crate) fn of_entity(identity: &dyn Reader, entity: Entity) -> Extra {
     let value = match (may_limit(identity, entity).as_slice(), is_contested(identity, entity)) {
         ([], _) => return Extra::new(),
         ([Some(policy)], false) => ContextValue::Known(vec![policy.arn(identity)]),
@@ -95,11 +100,10 @@ pub(crate) fn of_entity(identity: &Identity, entity: Entity) -> Extra {
 
 /// Every boundary that a user or role may have, by ascending dot; `None` is one that cannot be
 /// read. A removal is none, be it concurrent with a boundary or not.
-pub(crate) fn may_limit(identity: &Identity, owner: Entity) -> Vec<Option<PolicyRef>> {
-    let siblings = identity.slot(&BOUNDARY.key(owner.account, owner.id));
+pub(crate) fn may_limit(identity: &dyn Reader, owner: Entity) -> Vec<Option<PolicyRef>> {
     let mut ids: Vec<Option<UniqueId>> = Vec::new();
-    for bytes in siblings.iter().filter_map(|sibling| sibling.value.as_deref()) {
-        let id = v1::Text::decode(bytes).ok().and_then(|text| text.text.parse().ok());
+    for boundary in identity.narrow(&BOUNDARY, owner) {
+        let id = boundary.and_then(|it| it.text.parse().ok());
         if !ids.contains(&id) {
             ids.push(id);
         }
@@ -108,12 +112,12 @@ pub(crate) fn may_limit(identity: &Identity, owner: Entity) -> Vec<Option<Policy
     ids.into_iter().map(|id| id.map(policy)).collect()
 }
 
-fn is_contested(identity: &Identity, owner: Entity) -> bool {
+fn is_contested(identity: &dyn Reader, owner: Entity) -> bool {
     identity.read(&BOUNDARY, owner).must().is_none()
 }
 
 /// The ARN of the boundary to show; of contested ones that with the least dot.
-pub(crate) fn shown(identity: &Identity, owner: Entity) -> Option<String> {
+pub(crate) fn shown(identity: &dyn Reader, owner: Entity) -> Option<String> {
     let policy = may_limit(identity, owner).into_iter().flatten().next();
     policy.map(|policy| policy.arn(identity))
 }
@@ -122,7 +126,7 @@ pub(crate) fn shown(identity: &Identity, owner: Entity) -> Option<String> {
 /// is refused as a whole. A policy of AWS has no head.
 pub(crate) fn write(
     writes: &mut Writes,
-    identity: &Identity,
+    identity: &dyn Reader,
     account: AccountId,
     owner: UniqueId,
     policy: &PolicyArn,
@@ -136,7 +140,7 @@ pub(crate) fn write(
 }
 
 pub(crate) fn put<N: EntityName>(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     PutBoundary { owner, policy }: &PutBoundary<N>,
 ) -> Result<Outcome, Error> {
@@ -153,7 +157,7 @@ pub(crate) fn put<N: EntityName>(
 
 /// Removing what is not set is no error: AWS documents none.
 pub(crate) fn delete<N: EntityName>(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     DeleteBoundary { owner }: &DeleteBoundary<N>,
 ) -> Result<Outcome, Error> {

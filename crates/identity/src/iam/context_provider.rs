@@ -8,11 +8,12 @@ use model::{UniqueId, fold};
 use policy::ContextValue;
 use wire::v1;
 
+use super::provider::ProviderFault;
 use crate::{
-    Error, Identity,
+    Error, Reader,
     authz::authorize::Extra,
-    iam::provider::ProviderFault,
-    state::{Writes, entity::Entity, field::CONTEXT_PROVIDER},
+    call::writes::Writes,
+    state::{entity::Entity, field::CONTEXT_PROVIDER},
 };
 
 /// The values of `aws:OriginIdentity/SubjectType`.
@@ -101,7 +102,7 @@ impl ContextChange {
 
 impl ContextProvider {
     /// Returns a provider's settings, or one side of a conflict.
-    pub(crate) fn shown(identity: &Identity, provider: Entity) -> Option<Box<Self>> {
+    pub(crate) fn shown(identity: &dyn Reader, provider: Entity) -> Option<Box<Self>> {
         Some(Box::new(identity.read(&CONTEXT_PROVIDER, provider).shown()?.clone().into()))
     }
 

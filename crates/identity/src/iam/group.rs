@@ -11,18 +11,19 @@ use crdt::Sibling;
 use model::{Arn, GroupName, Path, Timestamp, UniqueId, UniqueIdKind, UserName, fold};
 use wire::transaction::Meta;
 
+use super::{
+    timed::{self, Link},
+    user::{self, User},
+};
 use crate::{
-    Ctx, EntityType, Error, Identity, ListByPath, Listing, Obstacle, Outcome, Page, Quota, Rename,
+    Ctx, EntityType, Error, ListByPath, Listing, Obstacle, Outcome, Page, Quota, Reader, Rename,
     Reply,
     authz::authorize::{Extra, demand, demand_named},
-    iam::{
-        timed::{self, Link},
-        user::{self, User},
-    },
-    merge::fact::Fact,
+    call::writes::Writes,
+    facts::fact::Fact,
+    reader::entities,
     state::{
-        Writes,
-        entity::{self, Entity, arn, page_key},
+        entity::{Entity, arn, page_key},
         field::{MEMBERS_REPLACED, MEMBERSHIP},
     },
 };
@@ -95,7 +96,7 @@ pub struct ListGroupsForUser {
 }
 
 /// A group as it is shown.
-pub(crate) fn show(identity: &Identity, entity: Entity) -> Group {
+pub(crate) fn show(identity: &dyn Reader, entity: Entity) -> Group {
     let face = identity.face(entity);
     Group {
         id: face.id,
@@ -107,7 +108,7 @@ pub(crate) fn show(identity: &Identity, entity: Entity) -> Group {
 }
 
 pub(crate) fn create(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     CreateGroup { name, path }: &CreateGroup,
 ) -> Result<Outcome, Error> {
@@ -119,13 +120,13 @@ pub(crate) fn create(
     identity.allow(Quota::GroupsPerAccount, identity.count(account, kind) + 1)?;
     let id = UniqueId::generate(kind, ctx.entropy, "group-id");
     let mut writes = Writes::new(account);
-    entity::create(&mut writes, id, ctx.now, name.as_str(), path.as_str());
+    entities::create(&mut writes, id, ctx.now, name.as_str(), path.as_str());
     let group = Group { id, name: name.clone(), path: path.clone(), arn, created: ctx.now };
     Ok(Outcome::written(writes, Reply::CreateGroup(group)))
 }
 
 /// The users who may be in a group.
-pub(crate) fn members(identity: &Identity, group: Entity) -> impl Iterator<Item = Entity> {
+pub(crate) fn members(identity: &dyn Reader, group: Entity) -> impl Iterator<Item = Entity> {
     identity
         .index()
         .sources(group.account, group.id)
@@ -134,7 +135,7 @@ pub(crate) fn members(identity: &Identity, group: Entity) -> impl Iterator<Item 
 }
 
 /// The groups that a user may be in.
-pub(crate) fn groups(identity: &Identity, user: Entity) -> Vec<Entity> {
+pub(crate) fn groups(identity: &dyn Reader, user: Entity) -> Vec<Entity> {
     identity
         .read_all(&MEMBERSHIP, user)
         .into_iter()
@@ -146,7 +147,7 @@ pub(crate) fn groups(identity: &Identity, user: Entity) -> Vec<Entity> {
 
 /// Returns the [`members`] that may be permanent.
 pub(crate) fn permanent_members(
-    identity: &Identity,
+    identity: &dyn Reader,
     group: Entity,
 ) -> impl Iterator<Item = Entity> {
     let has_grants = identity.index().has_grants();
@@ -155,14 +156,17 @@ pub(crate) fn permanent_members(
 }
 
 /// Returns the [`groups`] that the user may have permanently.
-pub(crate) fn permanent_groups(identity: &Identity, user: Entity) -> impl Iterator<Item = Entity> {
+pub(crate) fn permanent_groups(
+    identity: &dyn Reader,
+    user: Entity,
+) -> impl Iterator<Item = Entity> {
     groups(identity, user)
         .into_iter()
         .filter(move |group| link(user, *group).may_be_permanent(identity))
 }
 
 pub(crate) fn get(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     GetGroup { name, page }: &GetGroup,
 ) -> Result<GotGroup, Error> {
@@ -187,7 +191,7 @@ pub(crate) fn get(
 }
 
 pub(crate) fn list(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     query: &ListByPath,
 ) -> Result<Listing<Group>, Error> {
@@ -198,7 +202,7 @@ pub(crate) fn list(
 }
 
 pub(crate) fn list_for_user(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     ListGroupsForUser { user, page }: &ListGroupsForUser,
 ) -> Result<Listing<Group>, Error> {
@@ -212,7 +216,7 @@ pub(crate) fn list_for_user(
 }
 
 pub(crate) fn update(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     command: &Rename<GroupName>,
 ) -> Result<Outcome, Error> {
@@ -220,7 +224,7 @@ pub(crate) fn update(
 }
 
 pub(crate) fn delete(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     DeleteGroup { name }: &DeleteGroup,
 ) -> Result<Outcome, Error> {
@@ -238,7 +242,7 @@ pub(crate) fn delete(
 }
 
 pub(crate) fn add_user(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     membership: &Membership,
 ) -> Result<Outcome, Error> {
@@ -251,7 +255,7 @@ pub(crate) fn add_user(
 /// AWS answers alike whether or not the user was a member; either way it is a removal others can
 /// see.
 pub(crate) fn remove_user(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     membership: &Membership,
 ) -> Result<Outcome, Error> {
@@ -263,7 +267,7 @@ pub(crate) fn remove_user(
 
 /// Authorizes `AddUserToGroup`, and returns the writes that it shares with a grant.
 pub(super) fn permit_addition(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     Membership { group, user }: &Membership,
     keys: Extra,
@@ -283,7 +287,7 @@ pub(super) fn permit_addition(
 
 /// Authorizes `RemoveUserFromGroup`, and returns the writes that it shares with ending a grant.
 pub(super) fn permit_removal(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     Membership { group, user }: &Membership,
     keys: Extra,
@@ -295,7 +299,7 @@ pub(super) fn permit_removal(
 }
 
 /// Returns the slot of a membership, and the other writes of its removal.
-pub(super) fn removal(identity: &Identity, user: Entity, group: Entity) -> (Link, Writes) {
+pub(super) fn removal(identity: &dyn Reader, user: Entity, group: Entity) -> (Link, Writes) {
     let mut writes = Writes::new(user.account);
     mark_grant_change(&mut writes, identity, link(user, group));
     (link(user, group), writes)
@@ -313,7 +317,7 @@ pub(crate) fn mark_member_change(writes: &mut Writes, group: UniqueId) {
 
 /// Records a change of a grant, if a concurrent replacement could have refused it. A replacement
 /// that lists a permanent member writes nothing, and may not have seen that member's removal.
-fn mark_grant_change(writes: &mut Writes, identity: &Identity, Link { holder, target }: Link) {
+fn mark_grant_change(writes: &mut Writes, identity: &dyn Reader, Link { holder, target }: Link) {
     let key = MEMBERSHIP.key_of(holder.account, holder.id, target.as_str());
     if identity.doubts().was_permanent(&key) {
         mark_member_change(writes, target);

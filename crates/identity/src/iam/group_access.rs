@@ -11,7 +11,7 @@ use policy::{
 use wire::v1;
 
 use crate::{
-    Identity,
+    Reader,
     authz::{
         effective::group_layers,
         privileged::{has_powers, role_patterns},
@@ -35,7 +35,7 @@ impl GroupAccess {
     /// Follows the roles that `user` could assume as a member, and those that they could assume.
     /// `own` has the user's policies.
     pub(super) fn of(
-        identity: &Identity,
+        identity: &dyn Reader,
         (user, own): (Entity, &Layers),
         group: Entity,
         now: Timestamp,
@@ -76,7 +76,7 @@ impl GroupAccess {
             || testing.any(|it| is_deny(it) && it.read_keys().any(facts::is_of_groups))
     }
 
-    pub(super) fn summary(&self, identity: &Identity) -> v1::RequestableGroup {
+    pub(super) fn summary(&self, identity: &dyn Reader) -> v1::RequestableGroup {
         let mut names = self.holders.iter().map(|(holder, _)| identity.face(*holder).name);
         let own = self.holders.iter().take(1).flat_map(|(_, layers)| &layers.identity);
         v1::RequestableGroup {
@@ -86,12 +86,15 @@ impl GroupAccess {
                 .chain(&self.testing.identity)
                 .map(|source| name_of(&source.label))
                 .collect(),
-            is_privileged: self.holders.iter().any(|(_, layers)| has_powers(layers)),
+            is_privileged: self
+                .holders
+                .iter()
+                .any(|(_, layers)| has_powers(&identity.actions().powers, layers)),
         }
     }
 
     /// Returns a row for each `Allow`, and whether the list is cut off.
-    pub(super) fn rows(&self, identity: &Identity) -> (Vec<v1::RequestedAccess>, bool) {
+    pub(super) fn rows(&self, identity: &dyn Reader) -> (Vec<v1::RequestedAccess>, bool) {
         let list = |all_but, patterns: &[String]| {
             format!("{}{}", if all_but { "all but " } else { "" }, patterns.join(", "))
         };
@@ -144,7 +147,7 @@ fn tests_group(statement: &Statement, names: &[String]) -> bool {
 }
 
 /// Returns true if an `Allow` of a role names the caller, or with `is_allowed` its account.
-fn trusts(identity: &Identity, role: Entity, caller: Entity, is_allowed: bool) -> bool {
+fn trusts(identity: &dyn Reader, role: Entity, caller: Entity, is_allowed: bool) -> bool {
     let Some(TrustPolicy { alternatives, bindings }) = TrustPolicy::of(identity, role) else {
         return false;
     };

@@ -9,12 +9,12 @@ use model::PolicyName;
 use policy::{Document, DocumentKind};
 use wire::v1;
 
+use super::{boundary, service_linked_role::check_modifiable};
 use crate::{
-    Ctx, Error, Identity, Listing, Outcome, Page, PolicyOwner, Reply,
+    Ctx, Error, Listing, Outcome, Page, PolicyOwner, Reader, Reply,
     authz::authorize::demand_named,
-    iam::{boundary, service_linked_role::check_modifiable},
-    merge::footprint::without_copying,
-    state::{Writes, entity::Entity, field::INLINE_POLICY},
+    call::writes::Writes,
+    state::{entity::Entity, field::INLINE_POLICY},
 };
 
 /// Creates or replaces an inline policy.
@@ -72,7 +72,7 @@ pub(crate) fn message(ctx: &Ctx<'_>, name: &PolicyName, document: &str) -> v1::D
 }
 
 pub(crate) fn put<N: PolicyOwner>(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     Put { owner, name, document }: &Put<N>,
 ) -> Result<Outcome, Error> {
@@ -84,7 +84,8 @@ pub(crate) fn put<N: PolicyOwner>(
     check_modifiable(identity, entity)?;
     let fold = name.fold();
     // Of a contested policy the longest side counts.
-    let others: usize = without_copying(|| identity.documents(&INLINE_POLICY, entity))
+    let others: usize = identity
+        .without_copying(|| identity.documents(&INLINE_POLICY, entity))
         .into_iter()
         .filter(|(other, _)| **other != *fold)
         .filter_map(|(_, sides)| sides.iter().flatten().map(|s| s.document.chars()).max())
@@ -97,7 +98,7 @@ pub(crate) fn put<N: PolicyOwner>(
 }
 
 pub(crate) fn get<N: PolicyOwner>(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     OneOf { owner, name }: &OneOf<N>,
 ) -> Result<InlinePolicy<N>, Error> {
@@ -113,7 +114,7 @@ pub(crate) fn get<N: PolicyOwner>(
 }
 
 /// All inline policies of an entity that may exist, by folded name: name and text.
-pub(crate) fn all(identity: &Identity, entity: Entity) -> Vec<(String, (String, String))> {
+pub(crate) fn all(identity: &dyn Reader, entity: Entity) -> Vec<(String, (String, String))> {
     let shown = |(fold, read): (Box<str>, crate::Read<v1::Document>)| {
         let shown = read.shown().cloned().unwrap_or_default();
         let name = if shown.name.is_empty() { fold.to_string() } else { shown.name };
@@ -123,7 +124,7 @@ pub(crate) fn all(identity: &Identity, entity: Entity) -> Vec<(String, (String, 
 }
 
 pub(crate) fn list<N: PolicyOwner>(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     List { owner, page }: &List<N>,
 ) -> Result<Listing<String>, Error> {
@@ -133,7 +134,7 @@ pub(crate) fn list<N: PolicyOwner>(
 }
 
 pub(crate) fn delete<N: PolicyOwner>(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     OneOf { owner, name }: &OneOf<N>,
 ) -> Result<Outcome, Error> {

@@ -12,18 +12,19 @@ use model::{Arn, InstanceProfileName, Path, RoleName, Timestamp, UniqueId, Uniqu
 use policy::ContextValue;
 use wire::v1;
 
+use super::{
+    role::{self, Role},
+    service_linked_role::check_modifiable,
+    tag::{self, Tag},
+};
 use crate::{
-    Ctx, EntityType, Error, Identity, ListByPath, Listing, Obstacle, Outcome, Page, Quota, Reply,
+    Ctx, EntityType, Error, ListByPath, Listing, Obstacle, Outcome, Page, Quota, Reader, Reply,
     authz::authorize::{Extra, demand, demand_named, request_tags},
-    iam::{
-        role::{self, Role},
-        service_linked_role::check_modifiable,
-        tag::{self, Tag},
-    },
-    merge::fact::Fact,
+    call::writes::Writes,
+    facts::fact::Fact,
+    reader::entities,
     state::{
-        Writes,
-        entity::{self, Entity, arn, page_key},
+        entity::{Entity, arn, page_key},
         field::INSTANCE_PROFILE_ROLE,
     },
 };
@@ -87,7 +88,7 @@ pub struct ListForRole {
 }
 
 /// An instance profile as it is shown.
-pub(crate) fn show(identity: &Identity, entity: Entity) -> InstanceProfile {
+pub(crate) fn show(identity: &dyn Reader, entity: Entity) -> InstanceProfile {
     let face = identity.face(entity);
     InstanceProfile {
         id: face.id,
@@ -101,7 +102,7 @@ pub(crate) fn show(identity: &Identity, entity: Entity) -> InstanceProfile {
 }
 
 /// The roles that may be in a profile.
-fn roles(identity: &Identity, profile: Entity) -> impl Iterator<Item = Entity> {
+fn roles(identity: &dyn Reader, profile: Entity) -> impl Iterator<Item = Entity> {
     identity
         .read_all(&INSTANCE_PROFILE_ROLE, profile)
         .into_iter()
@@ -112,10 +113,10 @@ fn roles(identity: &Identity, profile: Entity) -> impl Iterator<Item = Entity> {
 
 /// Returns the role that the profile's instances get. A conflict over the profile, the role or
 /// their link withholds it.
-pub(crate) fn usable_role(identity: &Identity, profile: Entity) -> Option<Entity> {
+pub(crate) fn usable_role(identity: &dyn Reader, profile: Entity) -> Option<Entity> {
     let mut roles = roles(identity, profile);
     let (Some(role), None) = (roles.next(), roles.next()) else { return None };
-    identity.read_of(&INSTANCE_PROFILE_ROLE, profile, role.id.as_str()).must()?;
+    identity.narrow_of(&INSTANCE_PROFILE_ROLE, profile, role.id.as_str())?;
     (identity.can_act(profile) && identity.can_act(role)).then_some(role)
 }
 
@@ -125,7 +126,7 @@ pub(crate) fn passed_to() -> Extra {
 }
 
 /// The instance profiles that a role may be in.
-pub(crate) fn of_role(identity: &Identity, role: Entity) -> impl Iterator<Item = Entity> {
+pub(crate) fn of_role(identity: &dyn Reader, role: Entity) -> impl Iterator<Item = Entity> {
     identity
         .index()
         .sources(role.account, role.id)
@@ -134,7 +135,7 @@ pub(crate) fn of_role(identity: &Identity, role: Entity) -> impl Iterator<Item =
 }
 
 pub(crate) fn create(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     CreateInstanceProfile { name, path, tags }: &CreateInstanceProfile,
 ) -> Result<Outcome, Error> {
@@ -151,7 +152,7 @@ pub(crate) fn create(
     identity.allow(Quota::InstanceProfilesPerAccount, identity.count(account, kind) + 1)?;
     let id = UniqueId::generate(kind, ctx.entropy, "instance-profile-id");
     let mut writes = Writes::new(account);
-    entity::create(&mut writes, id, ctx.now, name.as_str(), path.as_str());
+    entities::create(&mut writes, id, ctx.now, name.as_str(), path.as_str());
     tag::put(&mut writes, id, tags);
     let profile = InstanceProfile {
         id,
@@ -166,7 +167,7 @@ pub(crate) fn create(
 }
 
 pub(crate) fn get(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     OneInstanceProfile { name }: &OneInstanceProfile,
 ) -> Result<InstanceProfile, Error> {
@@ -175,7 +176,7 @@ pub(crate) fn get(
 }
 
 pub(crate) fn list(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     query: &ListByPath,
 ) -> Result<Listing<InstanceProfile>, Error> {
@@ -186,7 +187,7 @@ pub(crate) fn list(
 }
 
 pub(crate) fn list_for_role(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     ListForRole { role, page }: &ListForRole,
 ) -> Result<Listing<InstanceProfile>, Error> {
@@ -199,7 +200,7 @@ pub(crate) fn list_for_role(
 }
 
 pub(crate) fn delete(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     OneInstanceProfile { name }: &OneInstanceProfile,
 ) -> Result<Outcome, Error> {
@@ -216,7 +217,7 @@ pub(crate) fn delete(
 
 /// AWS: a profile that has a role takes no other, and not the same again.
 pub(crate) fn add_role(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     RoleInProfile { profile, role }: &RoleInProfile,
 ) -> Result<Outcome, Error> {
@@ -238,7 +239,7 @@ pub(crate) fn add_role(
 }
 
 pub(crate) fn remove_role(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     RoleInProfile { profile, role: name }: &RoleInProfile,
 ) -> Result<Outcome, Error> {

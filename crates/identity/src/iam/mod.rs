@@ -1,5 +1,6 @@
 //! IAM entities, one file each: users, groups, roles, policies, accounts and identity providers.
 
+pub mod accepted_finding;
 pub mod access_request;
 pub mod account;
 pub mod account_property;

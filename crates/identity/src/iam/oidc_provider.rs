@@ -15,17 +15,18 @@ use model::{Arn, Constraint, OidcProviderName, Timestamp, UniqueId, UniqueIdKind
 use policy::ContextValue;
 use wire::v1;
 
+use super::{
+    context_provider::{ContextChange, ContextProvider},
+    provider::ProviderArn,
+    tag::{self, Tag},
+};
 use crate::{
-    Ctx, EntityType, Error, Identity, Outcome, Quota, Reply,
+    Ctx, EntityType, Error, Outcome, Quota, Reader, Reply,
     authz::authorize::{demand, request_tags},
-    iam::{
-        context_provider::{ContextChange, ContextProvider},
-        provider::ProviderArn,
-        tag::{self, Tag},
-    },
+    call::writes::Writes,
+    reader::entities,
     state::{
-        Writes,
-        entity::{self, Entity, arn},
+        entity::{Entity, arn},
         field::{OIDC_CLIENT_ID, OIDC_THUMBPRINTS},
     },
     sts::outbound_federation::{OutboundRefusal, is_own_issuer},
@@ -157,7 +158,7 @@ pub struct UpdateThumbprints {
     pub thumbprints: Vec<Thumbprint>,
 }
 
-fn show(identity: &Identity, entity: Entity) -> OidcProvider {
+fn show(identity: &dyn Reader, entity: Entity) -> OidcProvider {
     let face = identity.face(entity);
     let thumbprints = identity.read(&OIDC_THUMBPRINTS, entity);
     let thumbprints = thumbprints.shown().map_or(&[][..], |shown| &shown.sha1);
@@ -173,7 +174,7 @@ fn show(identity: &Identity, entity: Entity) -> OidcProvider {
     }
 }
 
-fn may_be_clients(identity: &Identity, provider: Entity) -> impl Iterator<Item = ClientId> {
+fn may_be_clients(identity: &dyn Reader, provider: Entity) -> impl Iterator<Item = ClientId> {
     let all = identity.read_all(&OIDC_CLIENT_ID, provider).into_iter();
     all.filter_map(|(client_id, _)| client_id.parse().ok())
 }
@@ -194,7 +195,7 @@ fn put_thumbprints(
 }
 
 pub(crate) fn create(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     CreateOidcProvider { name, client_ids, thumbprints, tags, context }: &CreateOidcProvider,
 ) -> Result<Outcome, Error> {
@@ -218,7 +219,7 @@ pub(crate) fn create(
     identity.allow(Quota::ClientIdsPerOidcProvider, client_ids.len())?;
     let id = UniqueId::generate(KIND, ctx.entropy, "oidc-provider-id");
     let mut writes = Writes::new(account);
-    entity::create(&mut writes, id, ctx.now, name.as_str(), "/");
+    entities::create(&mut writes, id, ctx.now, name.as_str(), "/");
     client_ids.iter().for_each(|client_id| put_client(&mut writes, id, client_id));
     put_thumbprints(&mut writes, id, thumbprints)?;
     tag::put(&mut writes, id, tags);
@@ -236,7 +237,7 @@ pub(crate) fn create(
 }
 
 pub(crate) fn get(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     OneOidcProvider { arn }: &OneOidcProvider,
 ) -> Result<OidcProvider, Error> {
@@ -245,7 +246,7 @@ pub(crate) fn get(
 }
 
 pub(crate) fn list(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     ListOidcProviders: &ListOidcProviders,
 ) -> Result<Vec<Arn>, Error> {
@@ -255,7 +256,7 @@ pub(crate) fn list(
 }
 
 pub(crate) fn delete(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     OneOidcProvider { arn }: &OneOidcProvider,
 ) -> Result<Outcome, Error> {
@@ -267,7 +268,7 @@ pub(crate) fn delete(
 }
 
 pub(crate) fn update(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     UpdateOidcProvider { arn, context }: &UpdateOidcProvider,
 ) -> Result<Outcome, Error> {
@@ -283,7 +284,7 @@ pub(crate) fn update(
 }
 
 pub(crate) fn update_thumbprints(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     UpdateThumbprints { arn, thumbprints }: &UpdateThumbprints,
 ) -> Result<Outcome, Error> {
@@ -297,7 +298,7 @@ pub(crate) fn update_thumbprints(
 
 /// AWS: a client id that the provider has already is no error.
 pub(crate) fn add_client(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     ClientOf { arn, client_id }: &ClientOf,
 ) -> Result<Outcome, Error> {
@@ -314,7 +315,7 @@ pub(crate) fn add_client(
 /// AWS: a client id that the provider does not have is no error. It is removed all the same, for
 /// somebody may be adding it.
 pub(crate) fn remove_client(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     ClientOf { arn, client_id: ClientId(client_id) }: &ClientOf,
 ) -> Result<Outcome, Error> {

@@ -10,9 +10,14 @@ pub mod user_state;
 
 use model::{AccountId, Key, Timestamp, UniqueId, UniqueIdKind, fold};
 
-use super::{attachment, group, policy, policy::Scope, role, timed::has_ended};
+use super::{
+    attachment, group,
+    policy::{self, Scope},
+    role,
+    timed::has_ended,
+};
 use crate::{
-    Ctx, Error, Identity,
+    Ctx, Error, Reader,
     authz::{
         authorize::{Extra, decide, demand, demand_entity},
         effective::PolicyRef,
@@ -20,11 +25,11 @@ use crate::{
     console::login::last_sign_in,
     credentials::access_key::Status,
     page::first_word,
-    reports::{api_key_use, credential_report, service_access},
     state::{
         entity::{Entity, arn},
         field::{ATTACHMENT, INLINE_POLICY, LOGIN_PROFILE},
     },
+    usage::{api_key_use, credential_report, service_access},
 };
 
 /// A longer list is sorted by name, whatever order the caller asks for.
@@ -126,12 +131,12 @@ pub struct Standing {
 ///
 /// # Errors
 /// When the caller may not list entities of this kind.
-pub fn list(identity: &Identity, ctx: &Ctx<'_>, asked: &Question<'_>) -> Result<Overview, Error> {
+pub fn list(identity: &dyn Reader, ctx: &Ctx<'_>, asked: &Question<'_>) -> Result<Overview, Error> {
     let Question { kind, order, is_descending, skip, count, .. } = *asked;
     let resource = arn(ctx.caller.account, kind, "/", "");
     demand(identity, ctx, &format!("iam:{}", listing(kind)), resource.as_str(), &Extra::new())?;
     let may = |action| decide(identity, ctx, action, "*", &Extra::new()).is_allowed();
-    let reader = Reader {
+    let reader = Lister {
         identity,
         now: ctx.now,
         has_details: may("iam:GetAccountAuthorizationDetails"),
@@ -148,7 +153,7 @@ pub fn list(identity: &Identity, ctx: &Ctx<'_>, asked: &Question<'_>) -> Result<
         rows.sort_by_key(|row| if is_descending { !row.rank(order) } else { row.rank(order) });
         rows.into_iter().skip(skip).take(count).collect()
     };
-    let Reader { has_details, has_credentials, .. } = reader;
+    let Lister { has_details, has_credentials, .. } = reader;
     Ok(Overview { rows, total, has_details, has_credentials })
 }
 
@@ -165,7 +170,7 @@ pub fn listing(kind: UniqueIdKind) -> &'static str {
 /// Returns the standing of the entity with this id, unless it is gone or has another name.
 /// It checks no permission.
 pub fn identify(
-    identity: &Identity,
+    identity: &dyn Reader,
     account: AccountId,
     name: &str,
     id: UniqueId,
@@ -182,7 +187,7 @@ pub fn identify(
 /// # Errors
 /// When the caller may not list the entity's attached policies.
 pub fn attached_rivals(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     id: UniqueId,
 ) -> Result<Vec<(String, UniqueId)>, Error> {
@@ -201,7 +206,11 @@ pub fn attached_rivals(
 }
 
 /// Returns the matches by name, and their number. It may omit those after the requested page.
-fn matches(identity: &Identity, account: AccountId, asked: &Question<'_>) -> (Vec<Entity>, usize) {
+fn matches(
+    identity: &dyn Reader,
+    account: AccountId,
+    asked: &Question<'_>,
+) -> (Vec<Entity>, usize) {
     let Question { kind, search, scope, order, is_descending, skip, count } = *asked;
     let search = fold(search);
     let rank =
@@ -226,7 +235,7 @@ fn matches(identity: &Identity, account: AccountId, asked: &Question<'_>) -> (Ve
     (found.into_iter().map(|(_, id)| Entity { account, id }).collect(), total)
 }
 
-fn standing(identity: &Identity, entity @ Entity { account, id }: Entity) -> Standing {
+fn standing(identity: &dyn Reader, entity @ Entity { account, id }: Entity) -> Standing {
     let (index, needs_id) = (identity.index(), identity.has_rival(entity));
     let is_contested = index.contested(&Key::entity_prefix(account, id)).next().is_some();
     Standing {
@@ -236,14 +245,14 @@ fn standing(identity: &Identity, entity @ Entity { account, id }: Entity) -> Sta
     }
 }
 
-struct Reader<'a> {
-    identity: &'a Identity,
+struct Lister<'a> {
+    identity: &'a dyn Reader,
     now: Timestamp,
     has_details: bool,
     has_credentials: bool,
 }
 
-impl Reader<'_> {
+impl Lister<'_> {
     fn row(&self, entity: Entity) -> Row {
         let (identity, kind) = (self.identity, entity.id.kind());
         if kind == Some(UniqueIdKind::Policy) {

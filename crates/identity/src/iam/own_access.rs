@@ -11,7 +11,7 @@ use super::{
     timed::{self, Link, duration_key},
 };
 use crate::{
-    Ctx, Error, Identity,
+    Ctx, Error, Reader,
     authz::{
         authorization_message,
         authorize::{Extra, demand, demand_entity},
@@ -35,7 +35,7 @@ const GROUPS_MAX: usize = 200;
 ///
 /// # Errors
 /// When the caller lacks `writ:GetOwnAccess`.
-pub fn get(identity: &Identity, ctx: &Ctx<'_>) -> Result<v1::OwnAccess, Error> {
+pub fn get(identity: &dyn Reader, ctx: &Ctx<'_>) -> Result<v1::OwnAccess, Error> {
     demand(identity, ctx, "writ:GetOwnAccess", "*", &Extra::new())?;
     let own = Entity { account: ctx.caller.account, id: ctx.caller.unique_id() };
     let mut groups = group::groups(identity, own);
@@ -64,7 +64,7 @@ pub fn get(identity: &Identity, ctx: &Ctx<'_>) -> Result<v1::OwnAccess, Error> {
 }
 
 /// Returns the memberships, attachments and inline policies of a user, role or group.
-fn sources(identity: &Identity, holder: Entity, now: Timestamp) -> Vec<v1::TimedGrant> {
+fn sources(identity: &dyn Reader, holder: Entity, now: Timestamp) -> Vec<v1::TimedGrant> {
     let permanent = |access, is_certain| v1::TimedGrant {
         holder: identity.face(holder).arn.to_string(),
         access,
@@ -88,7 +88,7 @@ fn sources(identity: &Identity, holder: Entity, now: Timestamp) -> Vec<v1::Timed
 }
 
 /// Runs `AssumeRole` as the console's switch does, and drops the credentials.
-fn arn_if_assumable(identity: &Identity, ctx: &Ctx<'_>, role: Entity) -> Option<String> {
+fn arn_if_assumable(identity: &dyn Reader, ctx: &Ctx<'_>, role: Entity) -> Option<String> {
     let (arn, caller) = (identity.face(role).arn.to_string(), ctx.caller.arn(identity));
     let call = sts::AssumeRole {
         role_arn: arn.parse().ok()?,
@@ -106,7 +106,7 @@ fn arn_if_assumable(identity: &Identity, ctx: &Ctx<'_>, role: Entity) -> Option<
 }
 
 /// Returns the ways to get the access that an encoded authorization message denied the caller.
-pub fn next_step(identity: &Identity, ctx: &Ctx<'_>, denial: &str) -> v1::DenialNextStep {
+pub fn next_step(identity: &dyn Reader, ctx: &Ctx<'_>, denial: &str) -> v1::DenialNextStep {
     v1::DenialNextStep {
         groups: helpful_groups(identity, ctx, denial).unwrap_or_default(),
         help: account_property::help(identity, ctx.caller.account).unwrap_or_default(),
@@ -114,7 +114,7 @@ pub fn next_step(identity: &Identity, ctx: &Ctx<'_>, denial: &str) -> v1::Denial
 }
 
 fn describe(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     user: (Entity, &Layers),
     groups: &[Entity],
@@ -123,7 +123,7 @@ fn describe(
 }
 
 fn helpful_groups(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     denial: &str,
 ) -> Option<Vec<v1::RequestableGroup>> {
@@ -151,7 +151,7 @@ fn helpful_groups(
 }
 
 /// Returns them by name.
-fn requestable_groups(identity: &Identity, ctx: &Ctx<'_>) -> Vec<Entity> {
+fn requestable_groups(identity: &dyn Reader, ctx: &Ctx<'_>) -> Vec<Entity> {
     let Some(user) = requester(ctx) else { return Vec::new() };
     let all = identity.index().heads(user.account, UniqueIdKind::Group);
     let open = all.map(|id| Entity { id, ..user }).filter(|&group| {

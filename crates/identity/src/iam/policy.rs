@@ -12,35 +12,35 @@ pub(crate) mod aws;
 
 use std::{collections::BTreeMap, str::FromStr};
 
+use arn::managed_id;
+use aws::AwsPolicy;
 use model::{
     AccountId, Arn, Constraint, PolicyName, PolicyPath, Timestamp, UniqueId, UniqueIdKind, fold,
 };
 use policy::{Decision, Document, Verdict};
 use wire::v1;
 
-pub use arn::PolicyArn;
-use arn::managed_id;
-use aws::AwsPolicy;
-
+use super::{
+    attachment::{self, PolicyUsage},
+    role::Description,
+    tag::{self, Tag},
+};
 use crate::{
-    Ctx, EntityType, Error, Identity, Listing, Obstacle, Outcome, Page, PathPrefix, Quota, Reply,
+    Ctx, EntityType, Error, Listing, Obstacle, Outcome, Page, PathPrefix, Quota, Reader, Reply,
     authz::{
         authorize::{Extra, demand, demand_entity, denied, request_tags},
         effective::PolicyRef,
     },
-    iam::{
-        attachment::{self, PolicyUsage},
-        role::Description,
-        tag::{self, Tag},
-    },
-    merge::fact::Fact,
+    call::writes::Writes,
+    facts::fact::Fact,
     page::merged,
+    reader::entities,
     state::{
-        Writes,
-        entity::{self, Entity, arn, page_key},
+        entity::{Entity, arn, page_key},
         field::{DEFAULT_VERSION, DESCRIPTION, POLICY_VERSION},
     },
 };
+pub use arn::PolicyArn;
 
 /// A version's id, `v1`, `v2`…
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -223,14 +223,14 @@ pub struct ListPolicyVersions {
 }
 
 /// A policy as it is shown to an account.
-pub(crate) fn show(identity: &Identity, account: AccountId, policy: PolicyRef) -> Policy {
+pub(crate) fn show(identity: &dyn Reader, account: AccountId, policy: PolicyRef) -> Policy {
     match policy {
         PolicyRef::Managed(managed) => managed.show(identity, account),
         PolicyRef::Customer(entity) => show_customer(identity, entity),
     }
 }
 
-fn show_customer(identity: &Identity, entity: Entity) -> Policy {
+fn show_customer(identity: &dyn Reader, entity: Entity) -> Policy {
     let face = identity.face(entity);
     let default = identity.read(&DEFAULT_VERSION, entity);
     let default = default.shown().map_or_else(|| "v1".to_owned(), |text| text.text.clone());
@@ -245,14 +245,14 @@ fn show_customer(identity: &Identity, entity: Entity) -> Policy {
         default_version: VersionId(default),
         attachment_count: identity.index().sources(entity.account, entity.id).count(),
         boundary_count: identity.index().bounded(entity.account, entity.id).count(),
-        description: identity.read(&DESCRIPTION, entity).shown().map(|text| text.text.clone()),
+        description: identity.narrow(&DESCRIPTION, entity).map(|text| text.text.clone()),
         tags: tag::of(identity, entity),
         arn: face.arn,
     }
 }
 
 /// All versions that may exist, by page key.
-pub(crate) fn versions(identity: &Identity, policy: PolicyRef) -> Vec<(String, PolicyVersion)> {
+pub(crate) fn versions(identity: &dyn Reader, policy: PolicyRef) -> Vec<(String, PolicyVersion)> {
     match policy {
         PolicyRef::Managed(managed) => vec![(String::new(), managed.version(identity))],
         PolicyRef::Customer(entity) => {
@@ -274,7 +274,7 @@ pub(crate) fn versions(identity: &Identity, policy: PolicyRef) -> Vec<(String, P
     }
 }
 
-fn document(identity: &Identity, ctx: &Ctx<'_>, text: &str) -> Result<v1::Document, Error> {
+fn document(identity: &dyn Reader, ctx: &Ctx<'_>, text: &str) -> Result<v1::Document, Error> {
     let parsed = Document::parse_managed(text)?;
     identity.allow(Quota::PolicySize, parsed.chars())?;
     Ok(v1::Document {
@@ -288,7 +288,7 @@ fn document(identity: &Identity, ctx: &Ctx<'_>, text: &str) -> Result<v1::Docume
 /// Authorizes a call on a policy: on each ARN that it may have, whatever the caller calls it, with
 /// its tags as condition keys.
 pub(crate) fn demand_policy(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     action: &str,
     arn: &PolicyArn,
@@ -302,7 +302,7 @@ pub(crate) fn demand_policy(
 
 /// The account's own policy that a call wants to change. AWS denies everyone to change its own.
 pub(crate) fn changeable(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     action: &str,
     arn: &PolicyArn,
@@ -318,7 +318,7 @@ pub(crate) fn changeable(
 }
 
 pub(crate) fn create(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     CreatePolicy { name, path, document: text, description, tags }: &CreatePolicy,
 ) -> Result<Outcome, Error> {
@@ -337,7 +337,7 @@ pub(crate) fn create(
     let id = UniqueId::generate(kind, ctx.entropy, "policy-id");
     let version = VersionId::numbered(1);
     let mut writes = Writes::new(account);
-    entity::create(&mut writes, id, ctx.now, name.as_str(), path.as_str());
+    entities::create(&mut writes, id, ctx.now, name.as_str(), path.as_str());
     writes.put_of(&POLICY_VERSION, id, version.as_str(), &first);
     writes.put(&DEFAULT_VERSION, id, &v1::Text { text: version.0.clone() });
     if let Some(description) = description {
@@ -361,7 +361,7 @@ pub(crate) fn create(
 }
 
 pub(crate) fn get(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     GetPolicy { arn }: &GetPolicy,
 ) -> Result<Policy, Error> {
@@ -371,13 +371,13 @@ pub(crate) fn get(
 }
 
 /// The policy of an ARN, to show.
-fn shown(identity: &Identity, ctx: &Ctx<'_>, arn: &PolicyArn) -> Result<PolicyRef, Error> {
+fn shown(identity: &dyn Reader, ctx: &Ctx<'_>, arn: &PolicyArn) -> Result<PolicyRef, Error> {
     let missing = || Error::NoSuchEntity { noun: EntityType::Policy, name: arn.to_string() };
     arn.may_find(identity, ctx.caller.account).ok_or_else(missing)
 }
 
 pub(crate) fn list(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     query: &ListPolicies,
 ) -> Result<Listing<Policy>, Error> {
@@ -386,7 +386,7 @@ pub(crate) fn list(
 
 /// Lists the policies whose folded name contains `text`.
 pub(crate) fn search(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     ListPolicies { scope, attached, usage, path_prefix, page }: &ListPolicies,
     text: &str,
@@ -416,7 +416,7 @@ pub(crate) fn search(
 /// The policies that an account has to choose from, by page key and in its order, those left out
 /// whose name sorts before `first`.
 pub(crate) fn all_from(
-    identity: &Identity,
+    identity: &dyn Reader,
     account: AccountId,
     scope: Scope,
     first: &str,
@@ -440,7 +440,7 @@ pub(crate) fn all_from(
 }
 
 pub(crate) fn delete(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     DeletePolicy { arn }: &DeletePolicy,
 ) -> Result<Outcome, Error> {
@@ -463,7 +463,7 @@ pub(crate) fn delete(
 }
 
 pub(crate) fn create_version(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     CreatePolicyVersion { arn, document: text, effect }: &CreatePolicyVersion,
 ) -> Result<Outcome, Error> {
@@ -498,7 +498,7 @@ fn missing_version(VersionOf { arn, version }: &VersionOf) -> Error {
 }
 
 pub(crate) fn get_version(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     query: &VersionOf,
 ) -> Result<PolicyVersion, Error> {
@@ -509,7 +509,7 @@ pub(crate) fn get_version(
 }
 
 pub(crate) fn list_versions(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     ListPolicyVersions { arn, page }: &ListPolicyVersions,
 ) -> Result<Listing<PolicyVersion>, Error> {
@@ -519,7 +519,7 @@ pub(crate) fn list_versions(
 }
 
 pub(crate) fn delete_version(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     command: &VersionOf,
 ) -> Result<Outcome, Error> {
@@ -544,7 +544,7 @@ pub(crate) fn delete_version(
 }
 
 pub(crate) fn set_default_version(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     command: &VersionOf,
 ) -> Result<Outcome, Error> {

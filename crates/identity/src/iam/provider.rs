@@ -9,10 +9,10 @@ use std::{fmt, str::FromStr};
 
 use model::{AccountId, Arn, ArnError};
 
+use super::tag::{self, AddTags, ListTags, RemoveTags, Tag};
 use crate::{
-    Ctx, EntityName, Error, Identity, Listing, Outcome,
+    Ctx, EntityName, Error, Listing, Outcome, Reader,
     authz::authorize::{Extra, demand, demand_entity, request_tags, tag_keys},
-    iam::tag::{self, AddTags, ListTags, RemoveTags, Tag},
     state::entity::{Entity, arn_word},
 };
 
@@ -85,7 +85,7 @@ impl<N: EntityName> ProviderArn<N> {
     /// Authorizes an action on the provider.
     pub(crate) fn demand(
         &self,
-        identity: &Identity,
+        identity: &dyn Reader,
         ctx: &Ctx<'_>,
         action: &str,
         extra: Extra,
@@ -96,7 +96,7 @@ impl<N: EntityName> ProviderArn<N> {
         }
     }
 
-    fn find(&self, identity: &Identity, account: AccountId) -> Option<Entity> {
+    fn find(&self, identity: &dyn Reader, account: AccountId) -> Option<Entity> {
         if self.account != account {
             return None;
         }
@@ -111,7 +111,7 @@ impl<N: EntityName> ProviderArn<N> {
     }
 
     /// The provider, if it is the account's, spelled so, and exists beyond doubt.
-    pub(crate) fn find_exact(&self, identity: &Identity, account: AccountId) -> Option<Entity> {
+    pub(crate) fn find_exact(&self, identity: &dyn Reader, account: AccountId) -> Option<Entity> {
         let own = self.account == account;
         let spelled = || identity.find_by_spelling(account, N::KIND, &self.name.to_string());
         own.then(spelled)?.filter(|provider| identity.can_act(*provider))
@@ -120,7 +120,7 @@ impl<N: EntityName> ProviderArn<N> {
     /// The provider, if it may exist and is the account's.
     pub(crate) fn may_find(
         &self,
-        identity: &Identity,
+        identity: &dyn Reader,
         account: AccountId,
     ) -> Result<Entity, Error> {
         let missing = || Error::NoSuchEntity { noun: N::NOUN, name: self.to_string() };
@@ -130,7 +130,7 @@ impl<N: EntityName> ProviderArn<N> {
     /// The provider, if it must exist and has no rival.
     pub(crate) fn must_find(
         &self,
-        identity: &Identity,
+        identity: &dyn Reader,
         account: AccountId,
     ) -> Result<Entity, Error> {
         let entity = self.may_find(identity, account)?;
@@ -140,7 +140,7 @@ impl<N: EntityName> ProviderArn<N> {
 }
 
 pub(crate) fn tag<N: EntityName>(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     AddTags { owner, tags }: &AddTags<ProviderArn<N>>,
 ) -> Result<Outcome, Error> {
@@ -150,7 +150,7 @@ pub(crate) fn tag<N: EntityName>(
 }
 
 pub(crate) fn untag<N: EntityName>(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     RemoveTags { owner, keys }: &RemoveTags<ProviderArn<N>>,
 ) -> Result<Outcome, Error> {
@@ -161,7 +161,7 @@ pub(crate) fn untag<N: EntityName>(
 }
 
 pub(crate) fn list_tags<N: EntityName>(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     ListTags { owner, page }: &ListTags<ProviderArn<N>>,
 ) -> Result<Listing<Tag>, Error> {

@@ -12,25 +12,25 @@ use model::{Arn, Constraint, Path, RoleName, Timestamp, UniqueId, UniqueIdKind};
 use policy::{Document, DocumentKind, Problem};
 use wire::v1;
 
+use super::{
+    boundary, instance_profile,
+    policy::PolicyArn,
+    role_template::{self, RoleSource},
+    service_linked_role::{check_modifiable, check_path},
+    tag::{self, Tag},
+    user,
+};
 use crate::{
-    Command, Ctx, EntityType, Error, Identity, ListByPath, Listing, Obstacle, Outcome, Quota,
-    Reply,
+    Ctx, EntityType, Error, ListByPath, Listing, Obstacle, Outcome, Quota, Reader, Reply,
     authz::authorize::{Extra, demand, demand_named, find_arn, request_tags},
-    iam::{
-        boundary, instance_profile,
-        policy::PolicyArn,
-        role_template::{self, RoleSource},
-        service_linked_role::{DeleteServiceLinkedRole, check_modifiable, check_path, is_linked},
-        tag::{self, Tag},
-        user,
-    },
-    merge::{fact::Fact, footprint},
-    reports::service_access::{self, LastUse},
+    call::writes::Writes,
+    facts::fact::Fact,
+    reader::entities,
     state::{
-        Writes,
-        entity::{self, Entity, arn},
-        field::{DESCRIPTION, MAX_SESSION_DURATION, TRUST_POLICY},
+        entity::{Entity, arn},
+        field::{DESCRIPTION, MAX_SESSION_DURATION, TRUST_POLICY, readings::Versions},
     },
+    usage::service_access::{self, LastUse},
 };
 
 /// What a role or policy is for: at most 1000 characters, no control characters but tab and line
@@ -177,7 +177,7 @@ pub struct DeleteRole {
 }
 
 /// A role as it is shown.
-pub(crate) fn show(identity: &Identity, entity: Entity) -> Role {
+pub(crate) fn show(identity: &dyn Reader, entity: Entity) -> Role {
     let face = identity.face(entity);
     let trust = identity.read(&TRUST_POLICY, entity);
     Role {
@@ -187,7 +187,7 @@ pub(crate) fn show(identity: &Identity, entity: Entity) -> Role {
         arn: face.arn,
         created: face.created,
         trust_policy: trust.shown().map_or_else(String::new, |document| document.text.clone()),
-        description: identity.read(&DESCRIPTION, entity).shown().map(|text| text.text.clone()),
+        description: identity.narrow(&DESCRIPTION, entity).map(|text| text.text.clone()),
         max_session_duration: max_session_duration(identity, entity),
         boundary: boundary::shown(identity, entity),
         tags: tag::of(identity, entity),
@@ -197,30 +197,24 @@ pub(crate) fn show(identity: &Identity, entity: Entity) -> Role {
 }
 
 /// A role as it is shown, with its last use.
-pub(crate) fn show_used(identity: &Identity, now: Timestamp, entity: Entity) -> Role {
+pub(crate) fn show_used(identity: &dyn Reader, now: Timestamp, entity: Entity) -> Role {
     let last_used = service_access::last_of(identity, entity, now);
     Role { last_used: last_used.map(Box::new), ..show(identity, entity) }
 }
 
 /// Of a contested duration the least, the default for a side that has none.
-pub(crate) fn max_session_duration(identity: &Identity, role: Entity) -> MaxSessionDuration {
+pub(crate) fn max_session_duration(identity: &dyn Reader, role: Entity) -> MaxSessionDuration {
     let read = |number: &v1::Number| {
         i64::try_from(number.number).ok().and_then(|secs| MaxSessionDuration::new(secs).ok())
     };
-    let of = |side: Option<&v1::Number>| side.and_then(read).unwrap_or(MaxSessionDuration::DEFAULT);
-    match identity.read(&MAX_SESSION_DURATION, role) {
-        crate::Read::Absent => MaxSessionDuration::DEFAULT,
-        crate::Read::Known(number) => of(Some(&number)),
-        crate::Read::Contested(sides) => sides
-            .iter()
-            .map(|side| of(side.as_ref()))
-            .min_by_key(|duration| duration.0)
-            .unwrap_or(MaxSessionDuration::DEFAULT),
-    }
+    let Versions { values, is_certain } = identity.narrow(&MAX_SESSION_DURATION, role);
+    let default = MaxSessionDuration::DEFAULT;
+    let all = values.iter().map(|it| read(it).unwrap_or(default));
+    all.chain((!is_certain).then_some(default)).min_by_key(|it| it.0).unwrap_or(default)
 }
 
 /// Reads a trust policy and binds its principals, which must exist.
-fn trust(identity: &Identity, ctx: &Ctx<'_>, text: &str) -> Result<v1::Document, Error> {
+fn trust(identity: &dyn Reader, ctx: &Ctx<'_>, text: &str) -> Result<v1::Document, Error> {
     let document = Document::parse(text, DocumentKind::Trust)?;
     identity.allow(Quota::TrustPolicySize, document.chars())?;
     crate::sts::web_identity::built_in::check_supported(&document)?;
@@ -265,7 +259,7 @@ pub(crate) fn put_trust(writes: &mut Writes, role: UniqueId, trust: &v1::Documen
 }
 
 pub(crate) fn create(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     command: &CreateRole,
 ) -> Result<Outcome, Error> {
@@ -275,7 +269,7 @@ pub(crate) fn create(
 
 /// Authorizes the making of a role, and gives its ARN. `extra` is what policies see besides.
 pub(crate) fn demand_new(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     CreateRole { name, path, boundary, tags, .. }: &CreateRole,
     mut extra: Extra,
@@ -292,7 +286,7 @@ pub(crate) fn demand_new(
 
 /// A new role, and what makes it. `extra` is as [`demand_new`] has it.
 pub(crate) fn make(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     command: &CreateRole,
     extra: Extra,
@@ -310,7 +304,7 @@ pub(crate) fn make(
     identity.allow(Quota::RolesPerAccount, identity.count(account, kind) + 1)?;
     let id = UniqueId::generate(kind, ctx.entropy, "role-id");
     let mut writes = Writes::new(account);
-    entity::create(&mut writes, id, ctx.now, name.as_str(), path.as_str());
+    entities::create(&mut writes, id, ctx.now, name.as_str(), path.as_str());
     put_trust(&mut writes, id, &trust);
     put_settings(&mut writes, id, description.as_ref(), *max_session_duration);
     tag::put(&mut writes, id, tags);
@@ -349,7 +343,7 @@ fn put_settings(
 }
 
 pub(crate) fn get(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     GetRole { name }: &GetRole,
 ) -> Result<Role, Error> {
@@ -359,7 +353,7 @@ pub(crate) fn get(
 }
 
 pub(crate) fn list(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     query: &ListByPath,
 ) -> Result<Listing<Role>, Error> {
@@ -370,7 +364,7 @@ pub(crate) fn list(
 }
 
 pub(crate) fn update(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     UpdateRole { name, description, max_session_duration }: &UpdateRole,
 ) -> Result<Outcome, Error> {
@@ -386,7 +380,7 @@ pub(crate) fn update(
 }
 
 pub(crate) fn update_description(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     UpdateRoleDescription { name, description }: &UpdateRoleDescription,
 ) -> Result<Outcome, Error> {
@@ -401,7 +395,7 @@ pub(crate) fn update_description(
 }
 
 pub(crate) fn update_trust_policy(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     UpdateAssumeRolePolicy { name, trust_policy }: &UpdateAssumeRolePolicy,
 ) -> Result<Outcome, Error> {
@@ -410,7 +404,7 @@ pub(crate) fn update_trust_policy(
     let role = identity.must_find(ctx.caller.account, name)?;
     check_modifiable(identity, role)?;
     // The resolution of a conflict saves a stored text again.
-    let stored = footprint::without_copying(|| identity.document(&TRUST_POLICY, role, ""));
+    let stored = identity.without_copying(|| identity.document(&TRUST_POLICY, role, ""));
     if !stored.iter().flatten().any(|side| side.document.text() == trust_policy) {
         check_tenant(trust_policy)?;
     }
@@ -420,16 +414,8 @@ pub(crate) fn update_trust_policy(
     Ok(Outcome::written(writes, Reply::Done))
 }
 
-/// The call that deletes a role with this path.
-pub(crate) fn deletion(name: RoleName, path: &str) -> Command {
-    if is_linked(path) {
-        return Command::DeleteServiceLinkedRole(DeleteServiceLinkedRole { name });
-    }
-    Command::DeleteRole(DeleteRole { name })
-}
-
 pub(crate) fn delete(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     DeleteRole { name }: &DeleteRole,
 ) -> Result<Outcome, Error> {

@@ -18,17 +18,17 @@ use thiserror::Error as ThisError;
 use wire::v1;
 
 pub use self::catalogue::{RoleTemplate, TemplateParameter};
+use super::{
+    boundary, inline,
+    policy::PolicyArn,
+    role::{self, CreateRole, MaxSessionDuration},
+    tag::Tag,
+};
 use crate::{
-    Ctx, EntityType, Error, Identity, Outcome, Quota, Reply,
+    Ctx, EntityType, Error, Outcome, Quota, Reader, Reply,
     authz::authorize::{Extra, demand, demand_entity, tags_of_new},
-    iam::{
-        boundary, inline,
-        policy::PolicyArn,
-        role::{self, CreateRole, MaxSessionDuration},
-        tag::Tag,
-    },
+    call::writes::Writes,
     state::{
-        Writes,
         entity::Entity,
         field::{ATTACHMENT, INLINE_POLICY, ROLE_SOURCE, TAG, TRUST_POLICY},
     },
@@ -133,7 +133,7 @@ struct Blueprint {
 }
 
 pub(crate) fn get(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     GetTemplate { arn, minor_version }: &GetTemplate,
 ) -> Result<&'static RoleTemplate, Error> {
@@ -150,7 +150,7 @@ pub(crate) fn get(
 }
 
 pub(crate) fn acquire(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     AcquireRole { template, values }: &AcquireRole,
 ) -> Result<Outcome, Error> {
@@ -166,7 +166,7 @@ pub(crate) fn acquire(
 
 /// The role that is there.
 fn again(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     template: &RoleTemplate,
     blueprint: &Blueprint,
@@ -197,7 +197,7 @@ fn again(
 
 /// A new role.
 fn make(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     template: &RoleTemplate,
     Blueprint { role, inline, attached, parameters }: &Blueprint,
@@ -234,10 +234,9 @@ fn make(
 }
 
 /// What a role was made from, if from a template.
-pub(crate) fn source(identity: &Identity, role: Entity) -> Option<Box<RoleSource>> {
-    let read = identity.read(&ROLE_SOURCE, role);
-    let v1::RoleSource { template, minor_version, parameters: _ } = read.shown()?;
-    Some(Box::new(RoleSource { template: template.clone(), minor_version: *minor_version }))
+pub(crate) fn source(identity: &dyn Reader, role: Entity) -> Option<Box<RoleSource>> {
+    let v1::RoleSource { template, minor_version, .. } = identity.narrow(&ROLE_SOURCE, role)?;
+    Some(Box::new(RoleSource { template, minor_version }))
 }
 
 impl Blueprint {
@@ -278,7 +277,7 @@ impl Blueprint {
     }
 
     /// Whether a role is as this makes it, beyond doubt.
-    fn describes(&self, identity: &Identity, role: Entity) -> bool {
+    fn describes(&self, identity: &dyn Reader, role: Entity) -> bool {
         let json = |text: &str| serde_json::from_str::<Value>(text).ok();
         let CreateRole { trust_policy, boundary, tags, .. } = &self.role;
         let trust = identity.read(&TRUST_POLICY, role);

@@ -10,27 +10,28 @@
 
 use std::str::FromStr;
 
-use model::{
-    AccountId, Arn, Constraint, SamlProviderName, Secret, Timestamp, UniqueId, UniqueIdKind,
-};
+use model::{Arn, Constraint, SamlProviderName, Secret, Timestamp, UniqueId, UniqueIdKind};
 use policy::ContextValue;
 use wire::v1;
 
+use super::{
+    context_provider::{ContextChange, ContextProvider},
+    provider::ProviderArn,
+    saml_metadata,
+    tag::{self, Tag},
+};
 use crate::{
-    Ctx, EntityType, Error, Identity, KeyRing, Outcome, Quota, Read, Reply,
+    Ctx, EntityType, Error, KeyRing, Outcome, Quota, Read, Reader, Reply,
     authz::authorize::{demand, request_tags},
+    call::writes::Writes,
     credentials::{private_key, user_credential::fresh_id},
-    iam::{
-        context_provider::{ContextChange, ContextProvider},
-        provider::ProviderArn,
-        saml_metadata,
-        tag::{self, Tag},
-    },
-    merge::{fact::Fact, footprint},
+    facts::fact::Fact,
+    reader::entities,
     state::{
-        Writes,
-        entity::{self, Entity, arn},
-        field::{SAML_ENCRYPTION, SAML_EXPIRY, SAML_METADATA, SAML_PRIVATE_KEY},
+        entity::{Entity, arn},
+        field::{
+            SAML_ENCRYPTION, SAML_EXPIRY, SAML_METADATA, SAML_PRIVATE_KEY, secrets::saml_key_aad,
+        },
     },
 };
 
@@ -215,7 +216,7 @@ fn issuers(metadata: &str) -> Vec<String> {
     key_hashes(metadata).unwrap_or_default().1
 }
 
-fn show(identity: &Identity, entity: Entity) -> SamlProvider {
+fn show(identity: &dyn Reader, entity: Entity) -> SamlProvider {
     let face = identity.face(entity);
     let metadata = identity.read(&SAML_METADATA, entity);
     let v1::SamlMetadata { text, expires_ms } = metadata.shown().cloned().unwrap_or_default();
@@ -227,51 +228,41 @@ fn show(identity: &Identity, entity: Entity) -> SamlProvider {
         metadata: text,
         tags: tag::of(identity, entity),
         encryption: encryption(identity, entity),
-        private_keys: keys_by_age(identity, entity).into_iter().map(|(key, _)| key).collect(),
+        private_keys: keys_by_age(identity, entity),
         context: ContextProvider::shown(identity, entity),
     }
 }
 
 /// Returns the provider's encryption mode, if one is set. Assertions must be encrypted if any
 /// concurrent value requires it, or cannot be read.
-pub(crate) fn encryption(identity: &Identity, provider: Entity) -> Option<EncryptionMode> {
-    let sides = identity.slot(&SAML_ENCRYPTION.key(provider.account, provider.id));
-    let mut values = sides.iter().filter_map(|side| side.value.as_deref()).peekable();
-    values.peek()?;
-    let allows = |bytes| {
-        <v1::Text as wire::Message>::decode(bytes)
-            .is_ok_and(|it| it.text == EncryptionMode::Allowed.word())
-    };
-    Some(if values.all(allows) { EncryptionMode::Allowed } else { EncryptionMode::Required })
+pub(crate) fn encryption(identity: &dyn Reader, provider: Entity) -> Option<EncryptionMode> {
+    let modes = identity.narrow(&SAML_ENCRYPTION, provider);
+    modes.first()?;
+    let is_allowed =
+        modes.into_iter().all(|it| it.is_some_and(|it| it.text == EncryptionMode::Allowed.word()));
+    Some(if is_allowed { EncryptionMode::Allowed } else { EncryptionMode::Required })
 }
 
 /// A provider's private keys, the oldest first; of those that are as old, by their ids.
-fn keys_by_age(
-    identity: &Identity,
-    provider: Entity,
-) -> Vec<(ShownPrivateKey, Read<v1::SamlPrivateKey>)> {
+fn keys_by_age(identity: &dyn Reader, provider: Entity) -> Vec<ShownPrivateKey> {
     let keys = identity.read_all(&SAML_PRIVATE_KEY, provider).into_iter();
     let shown = |(id, key): (Box<str>, Read<v1::SamlPrivateKey>)| {
         let added = Timestamp::from_ms(key.shown().map_or(0, |key| key.created_ms));
-        (ShownPrivateKey { id: id.into(), added }, key)
+        ShownPrivateKey { id: id.into(), added }
     };
     let mut keys: Vec<_> = keys.map(shown).collect();
-    keys.sort_by(|(one, _), (other, _)| (one.added, &one.id).cmp(&(other.added, &other.id)));
+    keys.sort_by(|one, other| (one.added, &one.id).cmp(&(other.added, &other.id)));
     keys
 }
 
 /// The private keys that must exist, the oldest first: whoever tries only some of them leaves out
 /// those that came last.
-pub(crate) fn decryption_keys(identity: &Identity, provider: Entity) -> SealedKeys {
-    let sealed = |(shown, key): (ShownPrivateKey, Read<v1::SamlPrivateKey>)| {
-        let sealed = key.must()?.private_key.clone()?;
-        Some(SealedKey { aad: key_aad(provider.account, provider.id, &shown.id), sealed })
+pub(crate) fn decryption_keys(identity: &dyn Reader, provider: Entity) -> SealedKeys {
+    let sealed = |shown: ShownPrivateKey| {
+        let sealed = identity.narrow_of(&SAML_PRIVATE_KEY, provider, &shown.id)?.private_key?;
+        Some(SealedKey { aad: saml_key_aad(provider.account, provider.id, &shown.id), sealed })
     };
     SealedKeys(keys_by_age(identity, provider).into_iter().filter_map(sealed).collect())
-}
-
-pub(crate) fn key_aad(account: AccountId, provider: UniqueId, id: &str) -> String {
-    format!("{account}|{provider}|{id}|saml_private_key")
 }
 
 fn put_encryption(writes: &mut Writes, id: UniqueId, mode: EncryptionMode) {
@@ -286,7 +277,7 @@ fn put_key(
 ) -> Result<ShownPrivateKey, Error> {
     let key = private_key::decrypting(key).ok_or(Error::UnusableSamlKey)?;
     let id = fresh_id("ASPK", 28, ctx.entropy, "saml-private-key-id");
-    let aad = key_aad(ctx.caller.account, provider, &id);
+    let aad = saml_key_aad(ctx.caller.account, provider, &id);
     let sealed = ctx.keys.seal(&aad, key.expose(), ctx.entropy, "saml-private-key-nonce");
     let private_key = Some(sealed.ok_or(Error::NoDataKey)?);
     let message = v1::SamlPrivateKey { created_ms: ctx.now.ms(), private_key };
@@ -303,7 +294,7 @@ fn put_metadata(writes: &mut Writes, id: UniqueId, text: &str) -> Result<Timesta
 }
 
 pub(crate) fn create(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     request: &CreateSamlProvider,
 ) -> Result<Outcome, Error> {
@@ -321,7 +312,7 @@ pub(crate) fn create(
     identity.allow(Quota::SamlProvidersPerAccount, identity.count(account, KIND) + 1)?;
     let id = UniqueId::generate(KIND, ctx.entropy, "saml-provider-id");
     let mut writes = Writes::new(account);
-    entity::create(&mut writes, id, ctx.now, name.as_str(), "/");
+    entities::create(&mut writes, id, ctx.now, name.as_str(), "/");
     let expires = put_metadata(&mut writes, id, metadata)?;
     tag::put(&mut writes, id, tags);
     if let Some(mode) = encryption {
@@ -343,7 +334,7 @@ pub(crate) fn create(
 }
 
 pub(crate) fn get(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     OneSamlProvider { arn }: &OneSamlProvider,
 ) -> Result<SamlProvider, Error> {
@@ -352,7 +343,7 @@ pub(crate) fn get(
 }
 
 pub(crate) fn list(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     ListSamlProviders: &ListSamlProviders,
 ) -> Result<Vec<ListedSamlProvider>, Error> {
@@ -367,14 +358,14 @@ pub(crate) fn list(
 }
 
 pub(crate) fn update(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     request: &UpdateSamlProvider,
 ) -> Result<Outcome, Error> {
     let UpdateSamlProvider { arn, metadata, encryption, add_key, remove_key, context } = request;
     let found = arn.may_find(identity, ctx.caller.account);
     let read = || found.map(|provider| identity.read(&SAML_METADATA, provider));
-    let stored = match footprint::without_copying(read) {
+    let stored = match identity.without_copying(read) {
         Ok(Read::Known(stored)) => ContextValue::Known(issuers(&stored.text)),
         Ok(Read::Contested(_)) => ContextValue::Unknown,
         Ok(Read::Absent) | Err(_) => ContextValue::Known(Vec::new()),
@@ -419,7 +410,7 @@ pub(crate) fn update(
 }
 
 pub(crate) fn delete(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     OneSamlProvider { arn }: &OneSamlProvider,
 ) -> Result<Outcome, Error> {

@@ -5,7 +5,7 @@
 use model::{UniqueIdKind, fold};
 
 use super::{group, policy, role, user};
-use crate::{Ctx, Error, Identity, ListByPath, Listing, Query, Reply, state::entity::Entity};
+use crate::{Ctx, Error, ListByPath, Listing, Query, Reader, Reply, state::entity::Entity};
 
 /// Answers a listing with only the names that contain `text`, ignoring case. Other queries are
 /// answered unchanged.
@@ -13,7 +13,7 @@ use crate::{Ctx, Error, Identity, ListByPath, Listing, Query, Reply, state::enti
 /// # Errors
 /// When the query itself fails.
 pub fn search(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     query: &Query,
     text: &str,
@@ -35,12 +35,12 @@ pub fn search(
 }
 
 fn matches<T>(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     kind: UniqueIdKind,
     ListByPath { path_prefix, page }: &ListByPath,
     text: &str,
-    show: fn(&Identity, Entity) -> T,
+    show: fn(&dyn Reader, Entity) -> T,
 ) -> Listing<T> {
     // The scan reads only the name index. Entities are read for matching names alone.
     let account = ctx.caller.account;

@@ -10,9 +10,10 @@ use thiserror::Error as ThisError;
 use wire::v1;
 
 use crate::{
-    Ctx, Error, Identity, Outcome, Reply,
+    Ctx, Error, Outcome, Reader, Reply,
     authz::authorize::demand,
-    state::{Writes, entity::Entity, field::SERVICE_DESCRIPTION},
+    call::writes::Writes,
+    state::{entity::Entity, field::SERVICE_DESCRIPTION},
 };
 
 /// The most services of one account.
@@ -61,16 +62,16 @@ impl PutService {
 }
 
 /// Returns every version of every service of an account, without authorizing a caller.
-pub fn texts(identity: &Identity, account: AccountId) -> Vec<String> {
-    let all = identity.read_all(&SERVICE_DESCRIPTION, root(account));
-    all.iter().flat_map(|(_, versions)| versions.may()).map(|it| it.text.clone()).collect()
+pub fn texts(identity: &dyn Reader, account: AccountId) -> Vec<String> {
+    let all = identity.narrow_all(&SERVICE_DESCRIPTION, root(account));
+    all.iter().flat_map(|(_, versions)| versions).map(|it| it.text.clone()).collect()
 }
 
 /// Authorizes the caller, and returns the same as [`texts`].
 ///
 /// # Errors
 /// When the caller lacks `writ:ListServices`.
-pub fn list(identity: &Identity, ctx: &Ctx<'_>) -> Result<Vec<String>, Error> {
+pub fn list(identity: &dyn Reader, ctx: &Ctx<'_>) -> Result<Vec<String>, Error> {
     demand(identity, ctx, "writ:ListServices", "*", &Vec::new())?;
     Ok(texts(identity, ctx.caller.account))
 }
@@ -79,7 +80,7 @@ pub fn list(identity: &Identity, ctx: &Ctx<'_>) -> Result<Vec<String>, Error> {
 ///
 /// # Errors
 /// When the caller lacks `writ:GetService`, or the service does not exist.
-pub fn get(identity: &Identity, ctx: &Ctx<'_>, name: &str) -> Result<Vec<String>, Error> {
+pub fn get(identity: &dyn Reader, ctx: &Ctx<'_>, name: &str) -> Result<Vec<String>, Error> {
     let name = fold(name);
     permit(identity, ctx, "writ:GetService", &name)?;
     let versions = identity.read_of(&SERVICE_DESCRIPTION, root(ctx.caller.account), &name);
@@ -91,15 +92,15 @@ pub fn get(identity: &Identity, ctx: &Ctx<'_>, name: &str) -> Result<Vec<String>
 }
 
 pub(crate) fn put(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     PutService { name, text }: &PutService,
 ) -> Result<Outcome, Error> {
     permit(identity, ctx, "writ:PutService", name)?;
     let root = root(ctx.caller.account);
-    let mut others = identity.read_all(&SERVICE_DESCRIPTION, root);
+    let mut others = identity.narrow_all(&SERVICE_DESCRIPTION, root);
     others.retain(|(other, _)| **other != **name);
-    let versions = others.iter().flat_map(|(_, versions)| versions.may());
+    let versions = others.iter().flat_map(|(_, versions)| versions);
     let bytes = text.len() + versions.map(|version| version.text.len()).sum::<usize>();
     let limits = [
         (text.len() > SERVICE_BYTES_MAX, CatalogFault::ServiceSize),
@@ -115,7 +116,7 @@ pub(crate) fn put(
 }
 
 pub(crate) fn delete(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     DeleteService { name }: &DeleteService,
 ) -> Result<Outcome, Error> {
@@ -129,7 +130,7 @@ pub(crate) fn delete(
     Ok(Outcome::written(writes, Reply::Done))
 }
 
-fn permit(identity: &Identity, ctx: &Ctx<'_>, action: &str, name: &str) -> Result<(), Error> {
+fn permit(identity: &dyn Reader, ctx: &Ctx<'_>, action: &str, name: &str) -> Result<(), Error> {
     let arn = format!("arn:aws:writ::{}:service/{name}", ctx.caller.account);
     demand(identity, ctx, action, &arn, &Vec::new())
 }

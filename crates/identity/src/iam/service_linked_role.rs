@@ -15,16 +15,17 @@ use sha2::{Digest, Sha256};
 use thiserror::Error as ThisError;
 use wire::v1;
 
+use super::{
+    policy::aws::AwsPolicy,
+    role::{Description, MaxSessionDuration, Role},
+};
 use crate::{
-    Ctx, EntityType, Error, Identity, Outcome, Quota, Reply,
+    Ctx, EntityType, Error, Outcome, Quota, Reader, Reply,
     authz::authorize::{demand, demand_named, resource_tags},
-    iam::{
-        policy::aws::AwsPolicy,
-        role::{Description, MaxSessionDuration, Role},
-    },
+    call::writes::Writes,
+    reader::entities,
     state::{
-        Writes,
-        entity::{self, Entity, arn},
+        entity::{Entity, arn},
         field::{ATTACHMENT, DESCRIPTION, PATH, ROLE_DELETION, TRUST_POLICY},
     },
     uuid::uuid,
@@ -141,13 +142,13 @@ pub(crate) fn is_linked(path: &str) -> bool {
 }
 
 /// Whether a principal is a service's role beyond doubt.
-pub(crate) fn is_services(identity: &Identity, principal: Entity) -> bool {
+pub(crate) fn is_services(identity: &dyn Reader, principal: Entity) -> bool {
     let is_role = principal.id.kind() == Some(UniqueIdKind::Role);
-    is_role && identity.read(&PATH, principal).must().is_some_and(|path| is_linked(&path.text))
+    is_role && identity.narrow(&PATH, principal).only().is_some_and(|path| is_linked(&path.text))
 }
 
 /// Refuses a role that is a service's: what it may do, and who may be it, is not for people to say.
-pub(crate) fn check_modifiable(identity: &Identity, entity: Entity) -> Result<(), Error> {
+pub(crate) fn check_modifiable(identity: &dyn Reader, entity: Entity) -> Result<(), Error> {
     if service(identity, entity).is_none() {
         return Ok(());
     }
@@ -161,7 +162,7 @@ pub(crate) fn check_attachable(policy: &super::policy::PolicyArn) -> Result<(), 
 }
 
 /// The principal of the service that a role is linked to.
-fn service(identity: &Identity, entity: Entity) -> Option<String> {
+fn service(identity: &dyn Reader, entity: Entity) -> Option<String> {
     if entity.id.kind() != Some(UniqueIdKind::Role) {
         return None;
     }
@@ -179,7 +180,7 @@ pub(crate) fn policy_of(service: &str) -> Option<&'static str> {
 }
 
 pub(crate) fn create(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     CreateServiceLinkedRole { service, description, suffix }: &CreateServiceLinkedRole,
 ) -> Result<Outcome, Error> {
@@ -220,7 +221,7 @@ pub(crate) fn create(
     );
     let id = UniqueId::generate(kind, ctx.entropy, "role-id");
     let mut writes = Writes::new(account);
-    entity::create(&mut writes, id, ctx.now, &name, &path);
+    entities::create(&mut writes, id, ctx.now, &name, &path);
     let trust = v1::Document { text: stored, created_ms: ctx.now.ms(), ..Default::default() };
     writes.put(&TRUST_POLICY, id, &trust);
     if let Some(policy) = linked.policy.map(AwsPolicy::named).filter(|one| one.exists(identity)) {
@@ -263,7 +264,7 @@ fn records(account: AccountId) -> Entity {
 }
 
 pub(crate) fn delete(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     DeleteServiceLinkedRole { name }: &DeleteServiceLinkedRole,
 ) -> Result<Outcome, Error> {
@@ -298,7 +299,7 @@ pub(crate) fn delete(
 }
 
 pub(crate) fn status(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     GetDeletionStatus { task }: &GetDeletionStatus,
 ) -> Result<DeletionStatus, Error> {
@@ -317,9 +318,9 @@ pub(crate) fn status(
     let role = identity.find(account, UniqueIdKind::Role, name.as_str());
     let tags = role.map(|role| resource_tags(identity, role)).unwrap_or_default();
     demand(identity, ctx, ACTION, resource.as_str(), &tags)?;
-    let record = identity.read_of(&ROLE_DELETION, records(account), id);
+    let record = identity.narrow_of(&ROLE_DELETION, records(account), id);
     // Whoever may ask about one role shall not hear of another.
-    if let Some(record) = record.may().find(|record| record.task == *task) {
+    if let Some(record) = record.iter().find(|record| record.task == *task) {
         let role = record.role.parse().map(|id| Entity { account, id });
         let is_there = role.is_ok_and(|role| identity.may_exist(role));
         return Ok(if is_there { DeletionStatus::Contested } else { DeletionStatus::Succeeded });

@@ -10,15 +10,15 @@ use std::collections::BTreeSet;
 use model::{TagKey, TagValue};
 use wire::v1;
 
+use super::policy::{PolicyArn, changeable, demand_policy};
 use crate::{
-    Ctx, EntityName, EntityType, Error, Identity, Listing, Outcome, Page, Quota, Reply,
+    Ctx, EntityName, EntityType, Error, Listing, Outcome, Page, Quota, Reader, Reply,
     authz::{
         authorize::{demand_named, request_tags, tag_keys},
         effective::PolicyRef,
     },
-    iam::policy::{PolicyArn, changeable, demand_policy},
-    merge::footprint::without_copying,
-    state::{Writes, entity::Entity, field::TAG},
+    call::writes::Writes,
+    state::{entity::Entity, field::TAG},
 };
 
 /// A tag.
@@ -63,7 +63,7 @@ pub(crate) fn check(tags: &[Tag]) -> Result<(), Error> {
     if keys.len() < tags.len() {
         return Err(Error::DuplicateTagKeys);
     }
-    Quota::TagsPerEntity.allow(tags.len())
+    Ok(Quota::TagsPerEntity.allow(tags.len())?)
 }
 
 /// Writes tags of an entity.
@@ -75,11 +75,11 @@ pub(crate) fn put(writes: &mut Writes, id: model::UniqueId, tags: &[Tag]) {
 }
 
 /// All tags of an entity, by folded key; of a contested one the side to show.
-pub(crate) fn of(identity: &Identity, entity: Entity) -> Vec<Tag> {
+pub(crate) fn of(identity: &dyn Reader, entity: Entity) -> Vec<Tag> {
     keyed(identity, entity).into_iter().map(|(_, tag)| tag).collect()
 }
 
-pub(crate) fn keyed(identity: &Identity, entity: Entity) -> Vec<(String, Tag)> {
+pub(crate) fn keyed(identity: &dyn Reader, entity: Entity) -> Vec<(String, Tag)> {
     identity
         .read_all(&TAG, entity)
         .into_iter()
@@ -92,7 +92,7 @@ pub(crate) fn keyed(identity: &Identity, entity: Entity) -> Vec<(String, Tag)> {
 }
 
 pub(crate) fn add_writes(
-    identity: &Identity,
+    identity: &dyn Reader,
     entity: Entity,
     tags: &[Tag],
 ) -> Result<Outcome, Error> {
@@ -101,7 +101,7 @@ pub(crate) fn add_writes(
     let slots =
         identity.state().count(&model::Key::field_prefix(entity.account, entity.id, TAG.tag()));
     if Quota::TagsPerEntity.allow(slots + tags.len()).is_err() {
-        let stored = without_copying(|| identity.read_all(&TAG, entity));
+        let stored = identity.without_copying(|| identity.read_all(&TAG, entity));
         let mut keys: BTreeSet<Box<str>> = stored.into_iter().map(|(fold, _)| fold).collect();
         keys.extend(tags.iter().map(|tag| tag.key.fold().into()));
         Quota::TagsPerEntity.allow(keys.len())?;
@@ -122,7 +122,7 @@ pub(crate) fn remove_writes(entity: Entity, keys: &[TagKey]) -> Outcome {
 
 /// `TagUser`, `TagRole`, `TagInstanceProfile`.
 pub(crate) fn add<N: EntityName>(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     AddTags { owner, tags }: &AddTags<N>,
 ) -> Result<Outcome, Error> {
@@ -134,7 +134,7 @@ pub(crate) fn add<N: EntityName>(
 
 /// `UntagUser`, `UntagRole`, `UntagInstanceProfile`.
 pub(crate) fn remove<N: EntityName>(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     RemoveTags { owner, keys }: &RemoveTags<N>,
 ) -> Result<Outcome, Error> {
@@ -147,7 +147,7 @@ pub(crate) fn remove<N: EntityName>(
 
 /// `ListUserTags`, `ListRoleTags`, `ListInstanceProfileTags`.
 pub(crate) fn list<N: EntityName>(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     ListTags { owner, page }: &ListTags<N>,
 ) -> Result<Listing<Tag>, Error> {
@@ -159,7 +159,7 @@ pub(crate) fn list<N: EntityName>(
 
 /// `TagPolicy`.
 pub(crate) fn add_to_policy(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     AddTags { owner, tags }: &AddTags<PolicyArn>,
 ) -> Result<Outcome, Error> {
@@ -171,7 +171,7 @@ pub(crate) fn add_to_policy(
 
 /// `UntagPolicy`.
 pub(crate) fn remove_from_policy(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     RemoveTags { owner, keys }: &RemoveTags<PolicyArn>,
 ) -> Result<Outcome, Error> {
@@ -183,7 +183,7 @@ pub(crate) fn remove_from_policy(
 
 /// `ListPolicyTags`.
 pub(crate) fn list_of_policy(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     ListTags { owner, page }: &ListTags<PolicyArn>,
 ) -> Result<Listing<Tag>, Error> {

@@ -24,10 +24,7 @@ pub use self::{
 };
 pub(crate) use self::{
     commands::{create, duration_key, end, expire, extend},
-    link::{
-        Link, Term, first_to_end, has_ended, is_grant, is_grant_write, may_be_lost,
-        may_be_permanent, term,
-    },
+    link::{Link, has_ended, is_grant, is_grant_write, may_be_lost, may_be_permanent},
     list::show,
 };
 use super::{attachment::Edge, group::Membership};

@@ -8,22 +8,23 @@
 use model::{Arn, Path, Timestamp, UniqueId, UniqueIdKind, UserName};
 use wire::v1;
 
+use super::{
+    boundary,
+    policy::PolicyArn,
+    tag::{self, Tag},
+    timed::has_ended,
+};
 use crate::{
-    Ctx, EntityType, Error, Identity, ListByPath, Listing, Obstacle, Outcome, Principal, Quota,
+    Ctx, EntityType, Error, ListByPath, Listing, Obstacle, Outcome, Principal, Quota, Reader,
     Rename, Reply,
     authz::authorize::{Extra, demand, demand_entity, demand_named, request_tags, resource_tags},
+    call::writes::Writes,
     console::login::last_sign_in,
     credentials::mfa_device,
-    iam::{
-        boundary,
-        policy::PolicyArn,
-        tag::{self, Tag},
-        timed::has_ended,
-    },
-    merge::fact::Fact,
+    facts::fact::Fact,
+    reader::entities,
     state::{
-        Writes,
-        entity::{self, Entity, arn},
+        entity::{Entity, arn},
         field::{
             ATTACHMENT, INLINE_POLICY, LOGIN_PROFILE, MEMBERSHIP, NAME, PATH, SERVICE_CREDENTIAL,
             SIGNING_CERTIFICATE, SSH_PUBLIC_KEY,
@@ -100,7 +101,7 @@ pub struct DeleteUser {
 }
 
 /// A user as it is shown.
-pub(crate) fn show(identity: &Identity, entity: Entity) -> User {
+pub(crate) fn show(identity: &dyn Reader, entity: Entity) -> User {
     let face = identity.face(entity);
     User {
         id: face.id,
@@ -116,7 +117,7 @@ pub(crate) fn show(identity: &Identity, entity: Entity) -> User {
 
 /// Authorizes the caller for an action on a user, itself if none is named, then finds it.
 pub(crate) fn named_or_own(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     action: &str,
     user: Option<&UserName>,
@@ -126,7 +127,7 @@ pub(crate) fn named_or_own(
 
 /// [`named_or_own`], with the call's own condition keys.
 pub(crate) fn named_or_own_with(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     action: &str,
     user: Option<&UserName>,
@@ -147,12 +148,16 @@ pub(crate) fn named_or_own_with(
 }
 
 /// Returns the unique id of the user that IAM's actions find by this name. It checks no permission.
-pub fn id_of(identity: &Identity, account: model::AccountId, name: &UserName) -> Option<UniqueId> {
+pub fn id_of(
+    identity: &dyn Reader,
+    account: model::AccountId,
+    name: &UserName,
+) -> Option<UniqueId> {
     identity.may_find(account, name).ok().map(|user| user.id)
 }
 
 pub(crate) fn create(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     CreateUser { name, path, boundary, tags }: &CreateUser,
 ) -> Result<Outcome, Error> {
@@ -170,7 +175,7 @@ pub(crate) fn create(
     identity.allow(Quota::UsersPerAccount, identity.count(account, kind) + 1)?;
     let id = UniqueId::generate(kind, ctx.entropy, "user-id");
     let mut writes = Writes::new(account);
-    entity::create(&mut writes, id, ctx.now, name.as_str(), path.as_str());
+    entities::create(&mut writes, id, ctx.now, name.as_str(), path.as_str());
     tag::put(&mut writes, id, tags);
     if let Some(policy) = boundary {
         boundary::write(&mut writes, identity, account, id, policy)?;
@@ -189,7 +194,7 @@ pub(crate) fn create(
 }
 
 pub(crate) fn get(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     GetUser { name }: &GetUser,
 ) -> Result<GotUser, Error> {
@@ -214,7 +219,7 @@ pub(crate) fn get(
 }
 
 /// The root user of the caller's account, as it is shown.
-pub(crate) fn got_root(identity: &Identity, ctx: &Ctx<'_>) -> GotUser {
+pub(crate) fn got_root(identity: &dyn Reader, ctx: &Ctx<'_>) -> GotUser {
     let account = ctx.accounts.0.get(&ctx.caller.account);
     let created = account.map_or_else(Timestamp::default, |account| account.created);
     let root = Entity { account: ctx.caller.account, id: UniqueId::root(ctx.caller.account) };
@@ -223,7 +228,7 @@ pub(crate) fn got_root(identity: &Identity, ctx: &Ctx<'_>) -> GotUser {
 }
 
 pub(crate) fn list(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     query: &ListByPath,
 ) -> Result<Listing<User>, Error> {
@@ -234,7 +239,7 @@ pub(crate) fn list(
 }
 
 pub(crate) fn update(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     command: &Rename<UserName>,
 ) -> Result<Outcome, Error> {
@@ -244,7 +249,7 @@ pub(crate) fn update(
 /// `UpdateUser`, `UpdateGroup`: AWS asks for permission on the entity as it is and as it will be.
 /// The tags go with it; what is contested of its name and path and stays will be any of it.
 pub(crate) fn rename<N: crate::EntityName>(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     action: &str,
     Rename { name, new_name, new_path }: &Rename<N>,
@@ -296,7 +301,7 @@ pub(crate) fn rename<N: crate::EntityName>(
 }
 
 pub(crate) fn delete(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     DeleteUser { name }: &DeleteUser,
 ) -> Result<Outcome, Error> {
@@ -332,7 +337,7 @@ pub(crate) fn delete(
 
 /// Refuses to delete a user, group or role that may have policies, attached ones first as AWS does.
 pub(crate) fn check_policies(
-    identity: &Identity,
+    identity: &dyn Reader,
     entity: Entity,
     now: Timestamp,
 ) -> Result<(), Error> {

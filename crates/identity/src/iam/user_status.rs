@@ -8,13 +8,13 @@
 use model::{Timestamp, UniqueIdKind, UserName};
 use wire::v1;
 
+use super::user::named_or_own;
 use crate::{
-    Caller, Ctx, Error, Identity, Outcome, Read, Reply,
+    Caller, Ctx, Error, Outcome, Read, Reader, Reply,
     authority::revocation,
-    iam::user::named_or_own,
-    merge::{earlier_levels, reliance},
+    call::{reliance, writes::Writes},
+    earlier_levels,
     state::{
-        Writes,
         entity::Entity,
         field::{HEAD, SESSIONS_ENDED, USER_DISABLED},
     },
@@ -33,14 +33,14 @@ pub enum UserStatus {
     Disabled,
 }
 
-impl Identity {
+impl dyn Reader + '_ {
     /// Whether a user or role can act, and is not disabled.
     pub(crate) fn can_authenticate(&self, entity: Entity) -> bool {
         self.can_act(entity) && !self.is_disabled(entity)
     }
 
     pub(crate) fn is_disabled(&self, user: Entity) -> bool {
-        ["", BY_DIRECTORY].iter().any(|by| self.read_of(&USER_DISABLED, user, by).is_possible())
+        ["", BY_DIRECTORY].iter().any(|by| self.narrow_of(&USER_DISABLED, user, by))
     }
 }
 
@@ -53,7 +53,7 @@ impl Caller {
     }
 
     /// Whether the disabling of a user has ended this caller's credential.
-    pub(crate) fn is_disabled(&self, identity: &Identity) -> bool {
+    pub(crate) fn is_disabled(&self, identity: &dyn Reader) -> bool {
         self.users().any(|user| {
             identity.is_disabled(user)
                 || is_deletion_contested(identity, user)
@@ -69,12 +69,12 @@ impl Caller {
 
 /// Returns true if one side of a conflict deletes the user. Such a user cannot act, so the
 /// issue time of its sessions does not matter.
-fn is_deletion_contested(identity: &Identity, user: Entity) -> bool {
+fn is_deletion_contested(identity: &dyn Reader, user: Entity) -> bool {
     matches!(identity.read(&HEAD, user), Read::Contested(_))
 }
 
 pub(crate) fn disable(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     name: &UserName,
 ) -> Result<Outcome, Error> {
@@ -82,7 +82,7 @@ pub(crate) fn disable(
 }
 
 pub(crate) fn enable(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     name: &UserName,
 ) -> Result<Outcome, Error> {
@@ -90,7 +90,7 @@ pub(crate) fn enable(
 }
 
 fn set(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     name: &UserName,
     status: UserStatus,
@@ -107,7 +107,7 @@ fn set(
 /// is written even if it is unchanged, so that it conflicts with a concurrent opposite.
 pub(crate) fn write(
     writes: &mut Writes,
-    identity: &Identity,
+    identity: &dyn Reader,
     user: Entity,
     status: UserStatus,
     now: Timestamp,
@@ -127,7 +127,7 @@ pub(crate) fn write(
 /// Writes a directory's decision. Activating leaves an administrator's disable in place.
 pub(crate) fn write_for_directory(
     writes: &mut Writes,
-    identity: &Identity,
+    identity: &dyn Reader,
     user: Entity,
     status: UserStatus,
     now: Timestamp,
@@ -144,13 +144,18 @@ pub(crate) fn write_for_directory(
 
 /// Re-asserts an uncontested disable, so that a concurrent enabling becomes a conflict. Returns
 /// false if the user has none.
-pub(crate) fn keep_disabled(writes: &mut Writes, identity: &Identity, user: Entity) -> bool {
+pub(crate) fn keep_disabled(writes: &mut Writes, identity: &dyn Reader, user: Entity) -> bool {
     let slots = identity.read_all(&USER_DISABLED, user);
     let certain = slots.iter().find(|(_, disable)| disable.must().is_some());
     certain.inspect(|(by, _)| writes.reassert_of(identity, &USER_DISABLED, user.id, by)).is_some()
 }
 
 /// Ends the user's sessions and tokens for good.
-pub(crate) fn end_sessions(writes: &mut Writes, identity: &Identity, user: Entity, now: Timestamp) {
+pub(crate) fn end_sessions(
+    writes: &mut Writes,
+    identity: &dyn Reader,
+    user: Entity,
+    now: Timestamp,
+) {
     revocation::mark(writes, identity, (&SESSIONS_ENDED, user.id.as_str()), now);
 }

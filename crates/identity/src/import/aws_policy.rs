@@ -10,12 +10,10 @@ use wire::v1::{self, ImportMode, ImportOutcome};
 use super::{Fault, Imported, Job, LOAD_POLICIES, malformed, parse, result, same_json};
 use crate::{
     authz::authorize::demand,
+    call::writes::Writes,
     iam::policy::{PolicyArn, VersionId, aws::AwsPolicy},
     organizations::organization::whole,
-    state::{
-        Writes,
-        field::{AWS_POLICY, AWS_POLICY_DETAILS},
-    },
+    state::field::{AWS_POLICY, AWS_POLICY_DETAILS},
 };
 
 const DESCRIPTION_CHARS_MAX: usize = 1000;

@@ -19,11 +19,12 @@ use super::{
 use crate::{
     EntityName, EntityType, Error, Quota, Read,
     authz::authorize::{Extra, demand, demand_entity, request_tags, tags_of_new},
+    call::{reliance, writes::Writes},
+    facts::fact::Fact,
     iam::tag::{self, Tag},
-    merge::{fact::Fact, reliance},
+    reader::entities,
     state::{
-        Writes,
-        entity::{self, Entity, arn},
+        entity::{Entity, arn},
         field::Field,
     },
 };
@@ -97,7 +98,7 @@ impl<'a> Edit<'a> {
         } else {
             identity.name_is_free(account, (kind, noun), name, None)?;
             let id = super::new_id(kind, ctx);
-            entity::create(&mut writes, id, ctx.now, name, path);
+            entities::create(&mut writes, id, ctx.now, name, path);
             Entity { account, id }
         };
         let (is_new, result) = (found.is_none(), result(ImportOutcome::Unchanged));

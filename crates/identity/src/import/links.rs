@@ -16,11 +16,12 @@ use super::{
 use crate::{
     Read,
     authz::{authorize::Extra, effective::PolicyRef},
-    iam::timed::{
-        DURATION_SECS_MAX, GrantFault, Link, Term, duration_key, has_ended, may_be_permanent, term,
+    iam::timed::{DURATION_SECS_MAX, GrantFault, Link, duration_key, has_ended, may_be_permanent},
+    recycle_bin::former::may_have,
+    state::{
+        entity::Entity,
+        field::{Field, readings::Term},
     },
-    state::{entity::Entity, field::Field},
-    undelete::may_have,
 };
 
 /// The time by which the exporting node's clock may have been ahead.
@@ -125,7 +126,7 @@ impl Edit<'_> {
             return Err(Fault::Rejected(format!("{name} ends at {end}, but {cause}")));
         }
         // An extension keeps the start, and with it the sessions that needed the grant.
-        let (starts_ms, reason) = match term(&link.read(identity)) {
+        let (starts_ms, reason) = match Term::of(&link.read(identity)) {
             Term::Until(old) if (ctx.now.ms() + 1..=end.ms()).contains(&old.ends_ms) => {
                 (old.starts_ms, old.reason.clone())
             }

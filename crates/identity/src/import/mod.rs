@@ -24,7 +24,7 @@ use wire::v1::{self, ImportMode, ImportOutcome};
 
 use self::edit::Edit;
 use crate::{
-    Ctx, Error, Features, Identity, Outcome, Reply, authz::authorize::demand, state::entity::Entity,
+    Ctx, Error, Features, Merged, Outcome, Reply, authz::authorize::demand, state::entity::Entity,
 };
 
 /// The action that permits loading AWS managed policies, for callers of the first account.
@@ -61,7 +61,7 @@ type Imported = (Vec<crdt::Write>, v1::ImportResult);
 /// The inputs of one import.
 #[derive(Clone, Copy)]
 struct Job<'a> {
-    identity: &'a Identity,
+    identity: &'a dyn Merged,
     ctx: &'a Ctx<'a>,
     wanted: &'a v1::ImportedEntity,
     mode: ImportMode,
@@ -77,7 +77,7 @@ struct Job<'a> {
 /// # Errors
 /// As the command.
 pub fn dry_run(
-    identity: &Identity,
+    identity: &dyn Merged,
     ctx: &Ctx<'_>,
     ImportEntity { entity, mode }: &ImportEntity,
     planned_count: usize,
@@ -90,13 +90,13 @@ pub fn dry_run(
 }
 
 /// Whether an export must mark the user as disabled. A user that is gone counts as disabled.
-pub fn is_disabled(identity: &Identity, account: AccountId, id: UniqueId) -> bool {
+pub fn is_disabled(identity: &dyn Merged, account: AccountId, id: UniqueId) -> bool {
     let user = Entity { account, id };
     identity.is_disabled(user) || !identity.may_exist(user)
 }
 
 pub(crate) fn import(
-    identity: &Identity,
+    identity: &dyn Merged,
     ctx: &Ctx<'_>,
     ImportEntity { entity, mode }: &ImportEntity,
 ) -> Result<Outcome, Error> {

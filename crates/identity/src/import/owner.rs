@@ -22,6 +22,8 @@ use crate::{
         authorize::{Extra, demand_entity},
         effective::PolicyRef,
     },
+    call::{reliance, writes::Writes},
+    facts::fact::Fact,
     iam::{
         boundary, group, inline,
         policy::PolicyArn,
@@ -30,9 +32,7 @@ use crate::{
         user::NEW_NAME_CHARS_MAX,
         user_status::{self, UserStatus},
     },
-    merge::{fact::Fact, reliance},
     state::{
-        Writes,
         field::{ATTACHMENT, BOUNDARY, INLINE_POLICY, MAX_SESSION_DURATION, MEMBERSHIP},
         index::deny_all,
     },

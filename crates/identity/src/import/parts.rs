@@ -11,6 +11,7 @@ use super::{Edit, Fault, Imported, Job, edit::Stored, malformed, parse, same_jso
 use crate::{
     Quota,
     authz::authorize::{Extra, request_tags, tag_keys},
+    facts::fact::Fact,
     iam::{
         instance_profile::passed_to,
         policy::VersionId,
@@ -18,7 +19,6 @@ use crate::{
         service_linked_role::check_modifiable,
         tag::{self, Tag},
     },
-    merge::fact::Fact,
     state::field::{DEFAULT_VERSION, DESCRIPTION, INSTANCE_PROFILE_ROLE, POLICY_VERSION, TAG},
 };
 
@@ -124,7 +124,7 @@ impl Edit<'_> {
         let is_sent = |fold: &str| self.tags.iter().any(|tag| tag.key.fold() == fold);
         let stored = identity.read_all(&TAG, self.entity).into_iter();
         let (sent, kept): (Stored<_>, Stored<_>) = stored.partition(|(fold, _)| is_sent(fold));
-        Quota::TagsPerEntity.allow(self.tags.len() + kept.len())?;
+        Quota::TagsPerEntity.allow(self.tags.len() + kept.len()).map_err(crate::Error::from)?;
         // This skips a tag in conflict, which the import must not settle.
         kept.keys().for_each(|fold| self.writes.reassert_of(identity, &TAG, id, fold));
         self.overwrite_tags(sent)

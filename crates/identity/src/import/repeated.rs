@@ -9,9 +9,9 @@ use policy::ContextValue;
 use super::Job;
 use crate::{
     authz::authorize::demand_entity,
-    merge::{conflict, footprint},
+    call::writes::Writes,
+    resolution,
     state::{
-        Writes,
         entity::Entity,
         field::{self, HEAD, MEMBERSHIP},
         index::differ,
@@ -42,11 +42,11 @@ pub(super) fn repeated(
         let group =
             slot.field.qualifier.parse().ok().filter(|_| slot.field.tag == MEMBERSHIP.tag());
         let on = Entity { id: group.unwrap_or(entity.id), ..entity };
-        let actions = conflict::actions(identity, &slot, value.as_deref())?;
+        let actions = resolution::actions(identity, &slot, value.as_deref())?;
         actions.iter().all(|action| is_permitted(job, action, on)).then_some(())?;
         // The update stays doubted with that write, but a rejection upholds its revocations.
         let sources = sides.iter().map(|side| (side.dot.actor, side.dot.counter));
-        footprint::note(|footprint| footprint.sources.extend(sources));
+        identity.with_footprint(|footprint| footprint.sources.extend(sources));
         Some(Write { key, value })
     };
     let prefix = Key::entity_prefix(entity.account, entity.id);

@@ -12,7 +12,7 @@ use wire::v1;
 
 use super::{Edit, Fault, Job, malformed, same_json};
 use crate::{
-    Identity, Quota,
+    Merged, Quota,
     authz::authorize::{Extra, find_arn},
     iam::{role::put_trust, service_linked_role::is_linked},
     state::{entity::arn_word, field::TRUST_POLICY},
@@ -72,7 +72,7 @@ fn bind(job: Job<'_>, document: &Document, before: &[v1::Binding]) -> Vec<v1::Bi
     bound.into_iter().map(|(arn, id)| v1::Binding { arn, unique_id: id.to_string() }).collect()
 }
 
-fn warning(identity: &Identity, principal: &Principal) -> Option<String> {
+fn warning(identity: &dyn Merged, principal: &Principal) -> Option<String> {
     if let Principal::UniqueId(id) = principal {
         let is_unknown = identity.index().account_of(*id).is_none();
         return is_unknown.then(|| format!("the trust policy names the deleted principal {id}"));

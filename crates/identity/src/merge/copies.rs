@@ -4,19 +4,21 @@
 //! old value's transaction turns out to be doubted, so is the command.
 //!
 //! **Invariants.** The rule needs nothing from a command. Only reads in
-//! [`without_copying`](super::footprint::without_copying) are exempt.
+//! `Reader::without_copying` are exempt.
 
 use crdt::{NodeId, Write};
 use model::Key;
 
-use super::{fact::Fact, footprint::Footprint, marker, reliance::fact_key};
-use crate::{ConflictKind, Identity};
+use crate::{
+    ConflictKind, Merged,
+    facts::{fact::Fact, footprint::Footprint, keys::fact_key, marker},
+};
 
 /// So many successive sources of one node share an id.
 const SHARD_SOURCES: u64 = 256;
 
 /// Adds a qualifier to the sorted writes for each unstable transaction that the command read from.
-pub(super) fn declare(identity: &Identity, footprint: &Footprint, writes: &mut Vec<Write>) {
+pub(super) fn declare(identity: &dyn Merged, footprint: &Footprint, writes: &mut Vec<Write>) {
     let Some(account) = writes.first().and_then(|write| Key::account_of(&write.key)) else {
         return;
     };

@@ -12,16 +12,16 @@ use model::Key;
 use wire::transaction::Meta;
 
 use crate::{
-    Identity,
+    Merged,
+    call::writes::Writes,
     state::{
-        Writes,
         entity::Entity,
         field::{self, HEAD, NAME},
     },
 };
 
 /// Returns true if only doubted writes stand between a slot and a value.
-pub(crate) fn may_stay(identity: &Identity, key: &[u8]) -> bool {
+pub(crate) fn may_stay(identity: &dyn Merged, key: &[u8]) -> bool {
     is_doubted(identity, key) || is_deletion_doubted(identity, key)
 }
 
@@ -39,7 +39,7 @@ pub(crate) fn wholes(key: &Key) -> impl Iterator<Item = Key> {
 
 /// Returns true if one of these resolutions confirms a part together with its whole.
 pub(crate) fn comes_with_whole(
-    identity: &Identity,
+    identity: &dyn Merged,
     part: &Key,
     results: &BTreeMap<Key, Option<Value>>,
 ) -> bool {
@@ -48,7 +48,7 @@ pub(crate) fn comes_with_whole(
 }
 
 /// Writes the parts that count again when a slot gets its value.
-pub(crate) fn confirm(identity: &Identity, writes: &mut Writes, key: &Key) {
+pub(crate) fn confirm(identity: &dyn Merged, writes: &mut Writes, key: &Key) {
     for (part, value) in confirmed_with(identity, key) {
         writes.put_bytes(&part, Some(value.clone()));
     }
@@ -61,7 +61,10 @@ pub(crate) fn confirm(identity: &Identity, writes: &mut Writes, key: &Key) {
 }
 
 /// Returns the parts of a slot that have one value, and that the same doubt withholds.
-fn confirmed_with<'a>(identity: &'a Identity, key: &Key) -> impl Iterator<Item = (Key, &'a Value)> {
+fn confirmed_with<'a>(
+    identity: &'a dyn Merged,
+    key: &Key,
+) -> impl Iterator<Item = (Key, &'a Value)> {
     let is_restored = is_deletion_doubted(identity, &key.to_bytes());
     let is_open = if is_restored { is_deletion_doubted } else { is_doubted };
     let parts = field::tags(|part| part.comes_with(field::rules(key.field.tag)));
@@ -75,14 +78,14 @@ fn confirmed_with<'a>(identity: &'a Identity, key: &Key) -> impl Iterator<Item =
 }
 
 /// Returns true if a slot may be empty only because every write to it is doubted.
-pub(crate) fn is_doubted(identity: &Identity, key: &[u8]) -> bool {
+pub(crate) fn is_doubted(identity: &dyn Merged, key: &[u8]) -> bool {
     identity.slot(key).iter().any(|side| side.value.is_none())
         && identity.state().get(key).iter().all(|side| side.value.is_some())
 }
 
 /// Returns true if a slot has a value that is beyond doubt, and each of its removals is doubted.
-fn is_deletion_doubted(identity: &Identity, key: &[u8]) -> bool {
-    let is_sound = |side: &&Sibling<Meta>| identity.doubter(key, &side.dot).is_none();
+fn is_deletion_doubted(identity: &dyn Merged, key: &[u8]) -> bool {
+    let is_sound = |side: &&Sibling<Meta>| identity.doubts().doubter(key, &side.dot).is_none();
     let sides = identity.slot(key);
     // INVARIANT: a view without a sound value can hide a sound removal, so one must be there.
     let mut sound = sides.iter().filter(is_sound).peekable();

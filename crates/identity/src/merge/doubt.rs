@@ -58,9 +58,9 @@ use crdt::{
 use model::{AccountId, Key, UniqueId, UniqueIdKind};
 use wire::transaction::{Meta, Transaction};
 
+pub(crate) use self::binned::SlotWrite;
 pub(super) use self::brief::is_brief_issue;
 pub use self::keep::{UnstableSnapshot, UnstableSnapshotError};
-pub(crate) use self::{binned::SlotWrite, documents::depends_on_request};
 use self::{
     brief::BriefIssues,
     by_id::ById,
@@ -72,15 +72,16 @@ use self::{
     watch::Watches,
     when::{Cause, When},
 };
-use super::{
-    earlier_levels::is_restatable,
-    fact::Fact,
-    marker::{self, Marker, anything},
-    record::Record,
-    reencrypted::{is_reencryption, is_same},
-    reliance::fact_in,
-};
+use super::reencrypted::is_same;
 use crate::{
+    credentials::reencrypt::is_reencryption,
+    earlier_levels::is_restatable,
+    facts::{
+        fact::Fact,
+        keys::fact_in,
+        marker::{self, Marker, anything},
+        record::Record,
+    },
     organizations::organization::whole,
     state::{
         entity::Entity,

@@ -8,7 +8,7 @@
 //! **Invariants.** A missed removal changes no value that its node has. Its markers reach only
 //! entities on which its caller's policies allow the action (`doubt/missed.rs`).
 
-mod binned;
+pub(crate) mod binned;
 mod follow;
 pub(super) mod marker;
 pub(crate) mod removal;
@@ -26,119 +26,37 @@ use self::{
     marker::{Address, Item},
     removal::{Owner, Part, Removal, Target},
 };
-use super::{fact::Fact, footprint, reliance};
 use crate::{
-    Command, Ctx, Error, Identity, OrganizationRefusal, Outcome, Principal, Reply,
-    SelfServiceFault,
+    Ctx, Error, Merged, Principal,
     authority::role_names,
     authz::{
         authorize::{Extra, context, demand, demand_granted, demand_on_any},
         effective::layers,
     },
-    command::rules::Values,
+    call::{
+        rules::{CommandRules, Values},
+        writes::Writes,
+    },
     credentials::service_credential::unknown_service,
-    iam::timed::GrantFault,
+    facts::fact::Fact,
     organizations::scp,
     state::{
-        Writes,
         entity::{Entity, arn},
         field::{
             FULL_ACCESS_DETACHED, GUARD_RAIL, GUARD_RAIL_EDGE, MEMBERSHIP, NAME,
             OUTBOUND_FEDERATION,
         },
     },
-    sts::outbound_federation::OutboundRefusal,
 };
-
-/// Ends the action that a missed removal's transaction stores.
-pub(crate) const NOT_FOUND: &str = " (not found)";
-
-impl Command {
-    /// Returns true if the command takes an item away, so that [`missed_removal`] applies to it.
-    pub fn is_removal(&self) -> bool {
-        self.removal().is_some()
-    }
-
-    /// Returns the action under which a node commits the writes of [`missed_removal`].
-    pub fn missed_action(&self) -> String {
-        [self.action(), NOT_FOUND].concat()
-    }
-}
-
-impl Error {
-    /// Returns true if the error says that the call's item or entity is absent.
-    pub fn is_not_found(&self) -> bool {
-        use OrganizationRefusal::{NoPolicy, NotAttached};
-        matches!(
-            self,
-            Self::NoSuchEntity { .. }
-                | Self::Organization(NoPolicy | NotAttached)
-                | Self::Grant(GrantFault::NoSuchGrant)
-                | Self::SelfService(SelfServiceFault::NoSuchRequest)
-                | Self::Outbound(OutboundRefusal::Disabled { .. })
-        )
-    }
-
-    /// Returns true if the error says that the state already has the item that the call adds.
-    pub fn is_already_there(&self) -> bool {
-        use OrganizationRefusal::{Attached, DuplicatePolicy};
-
-        use crate::KeyRefusal::{DuplicateCertificate, DuplicateSshPublicKey};
-        matches!(
-            self,
-            Self::EntityAlreadyExists { .. }
-                | Self::Organization(Attached | DuplicatePolicy)
-                | Self::Key(DuplicateCertificate | DuplicateSshPublicKey)
-                | Self::Outbound(OutboundRefusal::Enabled { .. })
-        )
-    }
-}
-
-/// Returns the writes that a node commits although [`crate::execute`] refused `command` with
-/// `error`. There are none unless the command is an authorized removal that found nothing.
-pub fn missed_removal(
-    identity: &Identity,
-    ctx: &Ctx<'_>,
-    command: &Command,
-    error: &Error,
-) -> Vec<Write> {
-    // INVARIANT: a command that names the owner authorizes its caller before it reports an absence.
-    let removal = error.is_not_found().then(|| command.removal()).flatten();
-    let repeated = || removal::repeated(command).filter(|_| error.is_already_there());
-    let Some(removal) = removal.or_else(repeated) else { return Vec::new() };
-    let Removal { owner, parts, .. } = &removal;
-    let outcome = reliance::follow(identity, (ctx, command), || {
-        // The refused run adds its decisions to the footprint.
-        let _refused = crate::execute(identity, ctx, command);
-        let mut missed = Missed::new(identity, ctx, command, &removal);
-        let found = missed.find(owner).ok_or_else(|| error.clone())?;
-        parts.iter().for_each(|part| missed.remove(&found, part));
-        missed.remove_returning(&removal, found.entity);
-        let mut writes = missed.writes.finish();
-        footprint::note(|footprint| footprint.sent.extend(writes.iter().map(|it| it.key.clone())));
-        reliance::tell(identity, ctx, &[&missed.action], &mut writes)?;
-        Ok(Outcome::Write { writes, reply: Reply::Done })
-    });
-    match outcome {
-        Ok(Outcome::Write { mut writes, reply: _ }) => {
-            if !writes.is_empty() {
-                let missed = binned::parts(identity, ctx.caller.account, owner, parts);
-                crate::undelete::record::add((identity, ctx), command, missed, &mut writes);
-            }
-            writes
-        }
-        Ok(Outcome::Control { .. }) | Err(_) => Vec::new(),
-    }
-}
 
 /// Refuses a new name for an entity that a removal missed under its present one. That would cancel
 /// the removal, which only a decision on the conflict may do.
 pub(crate) fn check_rename(
-    identity: &Identity,
-    command: &Command,
+    identity: &dyn Merged,
+    rules: &CommandRules,
     writes: &[Write],
 ) -> Result<(), Error> {
-    if command.rules().values == Values::Resolves {
+    if rules.values == Values::Resolves {
         return Ok(());
     }
     let mut names = writes.iter().filter(|write| Key::tag_of(&write.key) == Some(NAME.tag()));
@@ -149,36 +67,36 @@ pub(crate) fn check_rename(
     }
 }
 
-pub(super) struct Missed<'a> {
-    pub(super) identity: &'a Identity,
+pub(crate) struct Missed<'a> {
+    pub(super) identity: &'a dyn Merged,
     pub(super) ctx: &'a Ctx<'a>,
-    command: &'a Command,
-    pub(super) action: String,
-    pub(super) writes: Writes,
+    rules: &'a CommandRules,
+    pub(crate) action: String,
+    pub(crate) writes: Writes,
 }
 
 /// The owner of the removed items, as far as the node can tell.
 #[derive(Default)]
-struct Found {
+pub(crate) struct Found {
     /// The entity whose slots the caller may remove.
-    entity: Option<Entity>,
+    pub(crate) entity: Option<Entity>,
     /// The addresses under which the caller may claim markers.
     addresses: Vec<Address>,
 }
 
 impl<'a> Missed<'a> {
-    fn new(
-        identity: &'a Identity,
+    pub(crate) fn new(
+        identity: &'a dyn Merged,
         ctx: &'a Ctx<'a>,
-        command: &'a Command,
+        rules: &'a CommandRules,
         removal: &Removal,
     ) -> Self {
-        let action = removal.action.clone().unwrap_or_else(|| command.rules().policy_action());
-        Self { identity, ctx, command, action, writes: Writes::new(ctx.caller.account) }
+        let action = removal.action.clone().unwrap_or_else(|| rules.policy_action());
+        Self { identity, ctx, rules, action, writes: Writes::new(ctx.caller.account) }
     }
 
     /// Returns `None` if the caller's permission may not cover the owner.
-    fn find(&self, owner: &Owner) -> Option<Found> {
+    pub(crate) fn find(&self, owner: &Owner) -> Option<Found> {
         let Self { identity, ctx, .. } = *self;
         let account = ctx.caller.account;
         let known =
@@ -256,14 +174,14 @@ impl<'a> Missed<'a> {
     /// Returns true if the permission may depend on the resource's tags, or on the part of its ARN
     /// after `named`.
     fn reads_resource(&self, named: Option<&str>) -> bool {
-        let Self { identity, ctx, action, .. } = self;
+        let &Self { identity, ctx, ref action, .. } = self;
         layers(identity, ctx.caller, ctx.now).is_some_and(|layers| {
             let context = context(identity, ctx, (action, "*"), &Extra::new());
             rests_on_resource(&layers, action, named, &context)
         })
     }
 
-    fn remove(&mut self, Found { entity, addresses }: &Found, part: &Part) {
+    pub(crate) fn remove(&mut self, Found { entity, addresses }: &Found, part: &Part) {
         let (identity, account) = (self.identity, self.ctx.caller.account);
         let own = entity.map(|entity| entity.id);
         match part {
@@ -363,7 +281,7 @@ impl<'a> Missed<'a> {
 }
 
 /// Returns true if an unsettled call tried to end a user's grant of a group, and found none.
-pub(crate) fn missed_grant(identity: &Identity, group: Entity, user: Entity) -> bool {
+pub(crate) fn missed_grant(identity: &dyn Merged, group: Entity, user: Entity) -> bool {
     let by_name = Target::Member(identity.face(user).typed_name()).item().grant();
     let hash = |item| marker::hash(group.account, &Address::Id(group.id), &item);
     [by_name, Item::grant_to(user.id)].map(hash).iter().any(|it| identity.doubts().was_missed(it))

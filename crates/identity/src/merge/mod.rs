@@ -4,20 +4,16 @@
 //!
 //! **Invariants.** No merge widens access.
 
-pub mod conflict;
-mod copies;
+pub(crate) mod answers;
+pub(crate) mod copies;
 pub(crate) mod creation;
 pub(crate) mod doubt;
-pub(crate) mod earlier_levels;
-pub(crate) mod fact;
-pub(crate) mod footprint;
-pub(crate) mod marker;
+pub(crate) mod inbox;
 pub(crate) mod missed;
 pub(crate) mod name_claims;
-pub(crate) mod names;
 pub(crate) mod over_limit;
-pub(crate) mod preconditions;
-pub(crate) mod record;
 pub(crate) mod reencrypted;
-pub(crate) mod reliance;
 pub(crate) mod revocations;
+pub(crate) mod seal;
+pub(crate) mod tracing;
+pub(crate) mod view;

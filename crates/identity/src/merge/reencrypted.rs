@@ -4,16 +4,9 @@
 //! replaces it too. Two encryptions of one secret are equal values.
 
 use crdt::{Sibling, Siblings, Value};
-use model::Credential;
 use wire::transaction::Meta;
 
-use crate::credentials::reencrypt::{holds_secret, without_ciphertext};
-
-/// Returns true if the transaction only re-encrypts secrets.
-pub(crate) fn is_reencryption(meta: &Meta) -> bool {
-    matches!(meta.call.author.credential, Credential::Node(_))
-        && &*meta.call.action == "ReencryptSecrets"
-}
+use crate::credentials::reencrypt::{holds_secret, is_reencryption, without_ciphertext};
 
 /// Returns a form of the value that is equal for all encryptions of its secret.
 pub fn comparable(key: &[u8], value: Option<&Value>) -> Option<Value> {

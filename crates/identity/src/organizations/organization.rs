@@ -13,10 +13,8 @@ use policy::Context;
 use sha2::{Digest as _, Sha256};
 use thiserror::Error as ThisError;
 
-use crate::{
-    Ctx, Error, Identity, Listing, Page, authz::authorize::demand,
-    organizations::root_access::managed, state::entity::Entity,
-};
+use super::root_access::managed;
+use crate::{Ctx, Error, Listing, Page, Reader, authz::authorize::demand, state::entity::Entity};
 
 /// The organization of a cluster's accounts. All are directly under its one root.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -148,7 +146,7 @@ pub struct Member {
 }
 
 pub(crate) fn describe(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     DescribeOrganization: &DescribeOrganization,
 ) -> Result<Organization, Error> {
@@ -158,7 +156,7 @@ pub(crate) fn describe(
 }
 
 pub(crate) fn list_roots(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     DescribeOrganization: &DescribeOrganization,
 ) -> Result<Organization, Error> {
@@ -167,7 +165,7 @@ pub(crate) fn list_roots(
 }
 
 pub(crate) fn list_accounts(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     ListAccounts { page }: &ListAccounts,
 ) -> Result<Listing<Member>, Error> {
@@ -180,25 +178,13 @@ pub(crate) fn list_accounts(
     })))
 }
 
-impl Identity {
-    /// Takes the organization as the control plane knows it.
-    pub fn set_organization(&mut self, organization: Option<Organization>) {
-        if self.organization() != organization.as_ref() {
-            // Whom its guard rails bind depends on who manages it.
-            let renewed = self.changes().renewed();
-            *self.changes_mut() = renewed;
-            *self.organization_mut() = organization;
-        }
-    }
-}
-
 /// The condition keys of a principal's organization.
-pub(crate) fn insert_principal(context: &mut Context, identity: &Identity, account: AccountId) {
+pub(crate) fn insert_principal(context: &mut Context, identity: &dyn Reader, account: AccountId) {
     insert(context, identity, account, ("aws:PrincipalOrgID", "aws:PrincipalOrgPaths"));
 }
 
 /// Adds the condition keys of the account that owns a resource.
-pub(crate) fn insert_resource(context: &mut Context, identity: &Identity, account: AccountId) {
+pub(crate) fn insert_resource(context: &mut Context, identity: &dyn Reader, account: AccountId) {
     context.insert("aws:ResourceAccount", account.to_string());
     insert(context, identity, account, ("aws:ResourceOrgID", "aws:ResourceOrgPaths"));
 }
@@ -206,7 +192,7 @@ pub(crate) fn insert_resource(context: &mut Context, identity: &Identity, accoun
 /// Of an account outside nothing is known here.
 fn insert(
     context: &mut Context,
-    identity: &Identity,
+    identity: &dyn Reader,
     account: AccountId,
     (id, paths): (&str, &str),
 ) {

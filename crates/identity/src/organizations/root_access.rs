@@ -10,9 +10,10 @@ use model::UniqueId;
 use wire::v1;
 
 use crate::{
-    Ctx, Error, Identity, Organization, OrganizationRefusal, Outcome, Reply,
+    Ctx, Error, Organization, OrganizationRefusal, Outcome, Reader, Reply,
     authz::authorize::demand,
-    state::{Writes, entity::Entity, field::ROOT_FEATURE},
+    call::writes::Writes,
+    state::{entity::Entity, field::ROOT_FEATURE},
 };
 
 /// A feature of central root access. AWS: `FeatureType`.
@@ -41,10 +42,10 @@ impl RootFeature {
     }
 
     /// Whether it is on.
-    pub(crate) fn is_on(self, identity: &Identity) -> bool {
+    pub(crate) fn is_on(self, identity: &dyn Reader) -> bool {
         let organization = identity.organization();
         let on = |of: &Organization| {
-            identity.read_of(&ROOT_FEATURE, manager(of), self.word()).must().is_some()
+            identity.narrow_of(&ROOT_FEATURE, manager(of), self.word()).is_some()
         };
         organization.is_some_and(on)
     }
@@ -77,7 +78,7 @@ fn manager(organization: &Organization) -> Entity {
 
 /// The organization, if the caller's account manages it.
 pub(crate) fn managed<'a>(
-    identity: &'a Identity,
+    identity: &'a dyn Reader,
     ctx: &Ctx<'_>,
 ) -> Result<&'a Organization, Error> {
     let organization =
@@ -90,13 +91,13 @@ pub(crate) fn managed<'a>(
     }
 }
 
-fn enabled(identity: &Identity, organization: &Organization) -> EnabledFeatures {
+fn enabled(identity: &dyn Reader, organization: &Organization) -> EnabledFeatures {
     let features = RootFeature::ALL.into_iter().filter(|feature| feature.is_on(identity));
     EnabledFeatures { organization: organization.id().to_owned(), features: features.collect() }
 }
 
 fn switch(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     action: &str,
     switch: &Switch,
@@ -122,7 +123,7 @@ fn switch(
 }
 
 pub(crate) fn enable_credentials_management(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     RootFeatures: &RootFeatures,
 ) -> Result<Outcome, Error> {
@@ -131,7 +132,7 @@ pub(crate) fn enable_credentials_management(
 }
 
 pub(crate) fn disable_credentials_management(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     RootFeatures: &RootFeatures,
 ) -> Result<Outcome, Error> {
@@ -140,7 +141,7 @@ pub(crate) fn disable_credentials_management(
 }
 
 pub(crate) fn enable_sessions(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     RootFeatures: &RootFeatures,
 ) -> Result<Outcome, Error> {
@@ -149,7 +150,7 @@ pub(crate) fn enable_sessions(
 }
 
 pub(crate) fn disable_sessions(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     RootFeatures: &RootFeatures,
 ) -> Result<Outcome, Error> {
@@ -158,7 +159,7 @@ pub(crate) fn disable_sessions(
 }
 
 pub(crate) fn list(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     RootFeatures: &RootFeatures,
 ) -> Result<EnabledFeatures, Error> {

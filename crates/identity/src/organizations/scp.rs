@@ -9,7 +9,7 @@
 //! **Must not know:** who is bound by one, what is asked.
 
 mod limits;
-mod tags;
+pub(crate) mod tags;
 
 use std::iter;
 
@@ -17,26 +17,25 @@ use model::{AccountId, UniqueId};
 use policy::{ContextValue, Document, DocumentKind};
 use wire::{Message as _, v1};
 
+pub(crate) use self::{
+    limits::{binds, levels, limits, reach, rest_on},
+    tags::{add as add_tags, list as list_tags, remove as remove_tags, tag_qualifier},
+};
+use super::root_access::managed;
 use crate::{
-    Command, Ctx, EntityType, Error, Identity, Listing, Organization, OrganizationRefusal, Outcome,
-    Page, Quota, Read, Reply,
+    Ctx, EntityType, Error, Listing, Organization, OrganizationRefusal, Outcome, Page, Quota, Read,
+    Reader, Reply,
     authz::{
         authorize::{Extra, demand, request_tags},
         effective::everything,
     },
+    call::writes::Writes,
+    facts::fact::Fact,
     iam::tag::{self, Tag},
-    merge::fact::Fact,
-    organizations::root_access::managed,
     state::{
-        Writes,
         entity::Entity,
         field::{DESCRIPTION, FULL_ACCESS_DETACHED, GUARD_RAIL, GUARD_RAIL_EDGE},
     },
-};
-
-pub(crate) use self::{
-    limits::{binds, levels, limits, reach, rest_on},
-    tags::{add as add_tags, list as list_tags, remove as remove_tags, tag_call, tag_qualifier},
 };
 
 /// The id of the guard rail that allows everything, which nobody has to make.
@@ -190,7 +189,7 @@ pub(crate) fn arn_of(organization: &Organization, id: &str) -> String {
 }
 
 /// The ids of all guard rails that may exist, full access among them.
-pub(crate) fn all(identity: &Identity) -> Vec<String> {
+pub(crate) fn all(identity: &dyn Reader) -> Vec<String> {
     let made = identity.organization().map(|organization| ids(identity, organization));
     made.into_iter().flatten().chain([FULL_ACCESS.to_owned()]).collect()
 }
@@ -211,7 +210,7 @@ fn contested(id: &str) -> Error {
 
 /// A guard rail that may exist.
 fn find(
-    identity: &Identity,
+    identity: &dyn Reader,
     organization: &Organization,
     id: &str,
 ) -> Result<Read<v1::Document>, Error> {
@@ -219,7 +218,7 @@ fn find(
     if read.is_possible() { Ok(read) } else { Err(missing()) }
 }
 
-fn show(identity: &Identity, organization: &Organization, id: &str) -> Result<Scp, Error> {
+fn show(identity: &dyn Reader, organization: &Organization, id: &str) -> Result<Scp, Error> {
     let arn = arn_of(organization, id);
     if id == FULL_ACCESS {
         let all = everything().alternatives;
@@ -239,14 +238,14 @@ fn show(identity: &Identity, organization: &Organization, id: &str) -> Result<Sc
     Ok(Scp { id: id.to_owned(), arn, name, description, document: text, managed: false })
 }
 
-fn ids(identity: &Identity, organization: &Organization) -> Vec<String> {
+fn ids(identity: &dyn Reader, organization: &Organization) -> Vec<String> {
     let made = identity.read_all(&GUARD_RAIL, organization.entity());
     made.into_iter().map(|(id, _)| id.into_string()).collect()
 }
 
 /// Refuses a name that another has.
 fn name_is_free(
-    identity: &Identity,
+    identity: &dyn Reader,
     organization: &Organization,
     name: &str,
     except: Option<&str>,
@@ -262,7 +261,7 @@ fn name_is_free(
 /// What else brings a deleted guard rail back, as a side of its slot has it: whoever may make such
 /// a one may.
 pub(crate) fn bring_back(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     writes: &mut Writes,
     id: &str,
@@ -276,20 +275,20 @@ pub(crate) fn bring_back(
     Ok(())
 }
 
-fn may_create(identity: &Identity, ctx: &Ctx<'_>, tags: &[Tag]) -> Result<(), Error> {
+fn may_create(identity: &dyn Reader, ctx: &Ctx<'_>, tags: &[Tag]) -> Result<(), Error> {
     let mut extra = request_tags(tags);
     extra.extend(kind());
     demand(identity, ctx, "organizations:CreatePolicy", "*", &extra)
 }
 
-fn check_document(identity: &Identity, text: &str) -> Result<(), Error> {
+fn check_document(identity: &dyn Reader, text: &str) -> Result<(), Error> {
     identity.allow(Quota::GuardRailSize, text.chars().count())?;
     Document::parse(text, DocumentKind::Identity)?;
     Ok(())
 }
 
 pub(crate) fn create(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     CreateScp { name, description, document, tags }: &CreateScp,
 ) -> Result<Outcome, Error> {
@@ -322,7 +321,7 @@ pub(crate) fn create(
 
 /// Authorizes the caller for an action on a guard rail, then finds it to change it.
 fn find_own<'a>(
-    identity: &'a Identity,
+    identity: &'a dyn Reader,
     ctx: &Ctx<'_>,
     asked: (&str, Extra),
     id: &str,
@@ -336,7 +335,7 @@ fn find_own<'a>(
 
 /// Authorizes the caller for an action on a guard rail, with condition keys of its own.
 fn permit<'a>(
-    identity: &'a Identity,
+    identity: &'a dyn Reader,
     ctx: &Ctx<'_>,
     (action, mut extra): (&str, Extra),
     id: &str,
@@ -349,7 +348,7 @@ fn permit<'a>(
 }
 
 pub(crate) fn update(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     UpdateScp { id, name, description, document }: &UpdateScp,
 ) -> Result<Outcome, Error> {
@@ -389,7 +388,7 @@ pub(crate) fn update(
 }
 
 pub(crate) fn delete(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     OneScp { id }: &OneScp,
 ) -> Result<Outcome, Error> {
@@ -410,17 +409,17 @@ pub(crate) fn delete(
 }
 
 /// Whether a guard rail may be attached to a place, and whether it must.
-fn attached(identity: &Identity, place: Entity, id: &str) -> (bool, bool) {
+fn attached(identity: &dyn Reader, place: Entity, id: &str) -> (bool, bool) {
     if id == FULL_ACCESS {
-        let detached = identity.read(&FULL_ACCESS_DETACHED, place);
-        return (detached.must().is_none(), !detached.is_possible());
+        let may_be_attached = identity.read(&FULL_ACCESS_DETACHED, place).must().is_none();
+        return (may_be_attached, !identity.narrow(&FULL_ACCESS_DETACHED, place));
     }
-    let edge = identity.read_of(&GUARD_RAIL_EDGE, place, id);
-    (edge.is_possible(), edge.must().is_some())
+    let edge = identity.narrow_of(&GUARD_RAIL_EDGE, place, id);
+    (edge != Ok(None), matches!(edge, Ok(Some(_))))
 }
 
 fn targets<'a>(
-    identity: &'a Identity,
+    identity: &'a dyn Reader,
     organization: &'a Organization,
     id: &'a str,
 ) -> impl Iterator<Item = Target> + 'a {
@@ -429,14 +428,14 @@ fn targets<'a>(
 }
 
 /// How many guard rails may be attached to a place.
-fn count(identity: &Identity, place: Entity) -> usize {
+fn count(identity: &dyn Reader, place: Entity) -> usize {
     let full = usize::from(attached(identity, place, FULL_ACCESS).0);
     identity.read_all(&GUARD_RAIL_EDGE, place).len() + full
 }
 
 /// Authorizes the caller for an action on a guard rail and a target, then finds the target.
 fn permit_edge<'a>(
-    identity: &'a Identity,
+    identity: &'a dyn Reader,
     ctx: &Ctx<'_>,
     action: &str,
     ScpEdge { id, target }: &ScpEdge,
@@ -447,7 +446,11 @@ fn permit_edge<'a>(
     Ok((organization, target.place(organization)))
 }
 
-pub(crate) fn attach(identity: &Identity, ctx: &Ctx<'_>, edge: &ScpEdge) -> Result<Outcome, Error> {
+pub(crate) fn attach(
+    identity: &dyn Reader,
+    ctx: &Ctx<'_>,
+    edge: &ScpEdge,
+) -> Result<Outcome, Error> {
     let (organization, place) = permit_edge(identity, ctx, "organizations:AttachPolicy", edge)?;
     let id = &edge.id;
     if id != FULL_ACCESS && find(identity, organization, id)?.must().is_none() {
@@ -470,7 +473,11 @@ pub(crate) fn attach(identity: &Identity, ctx: &Ctx<'_>, edge: &ScpEdge) -> Resu
     Ok(Outcome::written(writes, Reply::Done))
 }
 
-pub(crate) fn detach(identity: &Identity, ctx: &Ctx<'_>, edge: &ScpEdge) -> Result<Outcome, Error> {
+pub(crate) fn detach(
+    identity: &dyn Reader,
+    ctx: &Ctx<'_>,
+    edge: &ScpEdge,
+) -> Result<Outcome, Error> {
     let (organization, place) = permit_edge(identity, ctx, "organizations:DetachPolicy", edge)?;
     let id = &edge.id;
     if !attached(identity, place, id).0 {
@@ -516,7 +523,7 @@ pub(crate) fn detach(identity: &Identity, ctx: &Ctx<'_>, edge: &ScpEdge) -> Resu
 }
 
 pub(crate) fn describe(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     OneScp { id }: &OneScp,
 ) -> Result<Scp, Error> {
@@ -525,7 +532,7 @@ pub(crate) fn describe(
 }
 
 pub(crate) fn list(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     ListScps { target, page }: &ListScps,
 ) -> Result<Listing<Scp>, Error> {
@@ -546,7 +553,7 @@ pub(crate) fn list(
 }
 
 pub(crate) fn list_targets(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     ListScpTargets { id, page }: &ListScpTargets,
 ) -> Result<Listing<ScpTarget>, Error> {
@@ -564,21 +571,8 @@ pub(crate) fn list_targets(
 }
 
 /// The root or the account that a place is, as calls name it.
-pub(crate) fn target_at(identity: &Identity, place: Entity) -> Option<String> {
+pub(crate) fn target_at(identity: &dyn Reader, place: Entity) -> Option<String> {
     let organization = identity.organization()?;
     let found = Target::all(organization).find(|target| target.place(organization) == place)?;
     Some(found.id(organization))
-}
-
-/// The call after which a guard rail, or full access if `id` is empty, is attached to a place or
-/// is not.
-pub(crate) fn edge_call(
-    identity: &Identity,
-    (place, id): (Entity, &str),
-    is_attached: bool,
-) -> Option<Command> {
-    let id = if id.is_empty() { FULL_ACCESS } else { id }.to_owned();
-    let edge = ScpEdge { id, target: target_at(identity, place)? };
-    let call = if is_attached { Command::AttachGuardRail } else { Command::DetachGuardRail };
-    Some(call(edge))
 }

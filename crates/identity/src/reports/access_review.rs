@@ -11,9 +11,8 @@ use model::{Arn, Timestamp, UniqueId, UniqueIdKind};
 use policy::{Document, SourceLabel};
 use wire::v1;
 
-use super::{api_key_use, credential_report, service_access};
 use crate::{
-    Ctx, Error, Identity, Read,
+    Ctx, Error, Read, Reader,
     authz::{
         authorize::{Extra, demand},
         effective::{PolicyRef, group_layers},
@@ -28,6 +27,7 @@ use crate::{
         entity::Entity,
         field::{ATTACHMENT, MEMBERSHIP},
     },
+    usage::{api_key_use, credential_report, service_access},
 };
 
 /// The names of a row's cells, with commas between them.
@@ -78,7 +78,7 @@ struct Source {
 ///
 /// # Errors
 /// When the caller lacks one of [`ACTIONS`].
-pub fn authorize(identity: &Identity, ctx: &Ctx<'_>) -> Result<(), Error> {
+pub fn authorize(identity: &dyn Reader, ctx: &Ctx<'_>) -> Result<(), Error> {
     ACTIONS.into_iter().try_for_each(|action| demand(identity, ctx, action, "*", &Extra::new()))
 }
 
@@ -87,7 +87,7 @@ impl Review {
     ///
     /// # Errors
     /// When the caller lacks one of [`ACTIONS`].
-    pub fn start(identity: &Identity, ctx: &Ctx<'_>) -> Result<Self, Error> {
+    pub fn start(identity: &dyn Reader, ctx: &Ctx<'_>) -> Result<Self, Error> {
         authorize(identity, ctx)?;
         let account = ctx.caller.account;
         let mut ids = vec![UniqueId::root(account)];
@@ -103,7 +103,7 @@ impl Review {
     /// When the caller lacks one of [`ACTIONS`].
     pub fn advance(
         &mut self,
-        identity: &Identity,
+        identity: &dyn Reader,
         ctx: &Ctx<'_>,
         limits: &Limits,
     ) -> Result<Option<Part>, Error> {
@@ -142,7 +142,7 @@ impl Part {
 }
 
 impl Reviewed {
-    fn read(identity: &Identity, ctx: &Ctx<'_>, limits: &Limits, entity: Entity) -> Self {
+    fn read(identity: &dyn Reader, ctx: &Ctx<'_>, limits: &Limits, entity: Entity) -> Self {
         let is_role = entity.id.kind() == Some(UniqueIdKind::Role);
         let (kind, name, arn, created, sources) = if entity.id.kind() == Some(UniqueIdKind::Root) {
             let created = ctx.accounts.0.get(&entity.account).map(|account| account.created);
@@ -184,7 +184,7 @@ impl Reviewed {
 }
 
 impl Source {
-    fn managed(identity: &Identity, kind: &'static str, policy: PolicyRef) -> Self {
+    fn managed(identity: &dyn Reader, kind: &'static str, policy: PolicyRef) -> Self {
         let source = policy.as_attached(identity);
         let (policy, documents) = (policy.arn(identity), source.alternatives);
         Self { kind, policy, documents, in_conflict: !source.certain, ..Self::default() }
@@ -193,7 +193,7 @@ impl Source {
     /// Adds a membership or attachment on which the access depends.
     fn through(
         mut self,
-        identity: &Identity,
+        identity: &dyn Reader,
         link: Link,
         edge: &Read<v1::Tenure>,
         now: Timestamp,
@@ -231,7 +231,7 @@ impl Source {
     }
 }
 
-fn sources(identity: &Identity, holder: Entity, now: Timestamp) -> Vec<Source> {
+fn sources(identity: &dyn Reader, holder: Entity, now: Timestamp) -> Vec<Source> {
     let mut all = policies(identity, holder, now);
     for (target, edge) in identity.read_all(&MEMBERSHIP, holder) {
         let Ok(target) = target.parse() else { continue };
@@ -260,7 +260,7 @@ fn sources(identity: &Identity, holder: Entity, now: Timestamp) -> Vec<Source> {
 }
 
 /// Returns the attached and inline policies of a user, role or group.
-fn policies(identity: &Identity, holder: Entity, now: Timestamp) -> Vec<Source> {
+fn policies(identity: &dyn Reader, holder: Entity, now: Timestamp) -> Vec<Source> {
     let attached = identity.read_all(&ATTACHMENT, holder).into_iter().filter_map(|(id, edge)| {
         let link = Link { holder, target: id.parse().ok()? };
         let policy = PolicyRef::of(Entity { id: link.target, ..holder });

@@ -11,9 +11,8 @@ use model::{AccountId, Arn, Timestamp, UniqueId, UniqueIdKind};
 use wire::v1::{ComplianceCheck, ComplianceFinding};
 
 pub use self::preset::Change;
-use super::{key_use, service_access};
 use crate::{
-    Identity,
+    Reader,
     console::login::last_sign_in,
     credentials::{
         access_key::{self, Status},
@@ -21,6 +20,7 @@ use crate::{
         password_policy::{PasswordPolicy, Rules},
     },
     state::{entity::Entity, field::LOGIN_PROFILE},
+    usage::{key_use, service_access},
 };
 
 const MS_PER_DAY: u64 = 86_400_000;
@@ -79,13 +79,13 @@ enum Kind {
 
 impl Inventory {
     /// Reads an account. The shell authorizes the caller.
-    pub fn of(identity: &Identity, account: AccountId, now: Timestamp) -> Self {
+    pub fn of(identity: &dyn Reader, account: AccountId, now: Timestamp) -> Self {
         let users = identity.all(account, UniqueIdKind::User).map(|(_, user)| user);
         Self::of_users(identity, account, users, now)
     }
 
     fn of_users(
-        identity: &Identity,
+        identity: &dyn Reader,
         account: AccountId,
         selected: impl IntoIterator<Item = Entity>,
         now: Timestamp,
@@ -104,7 +104,7 @@ impl Inventory {
     /// Describes each credential of a user or the root user that has been idle for `days_min` days.
     /// Each comes with its id, which is empty for a password.
     pub(crate) fn idle_credentials(
-        identity: &Identity,
+        identity: &dyn Reader,
         owner: Entity,
         arn: &Arn,
         (now, days_min): (Timestamp, u32),
@@ -194,7 +194,7 @@ impl Inventory {
 }
 
 impl Owner {
-    fn read(identity: &Identity, owner: Entity, name: String, arn: &Arn, now: Timestamp) -> Self {
+    fn read(identity: &dyn Reader, owner: Entity, name: String, arn: &Arn, now: Timestamp) -> Self {
         let held = |kind, id, set: Timestamp, used: Option<Timestamp>| {
             let idle_days = days(used.unwrap_or(set).max(set), now);
             Held { kind, id, age_days: days(set, now), idle_days, is_in_doubt: false }
@@ -202,8 +202,7 @@ impl Owner {
         let signed_in = last_sign_in(identity, owner);
         let called = service_access::last_of(identity, owner, now).map(|last| last.at);
         let (mut last_active, mut credentials) = (signed_in.max(called), Vec::new());
-        if let Some(profile) =
-            identity.read(&LOGIN_PROFILE, owner).must().filter(|it| it.hash.is_some())
+        if let Some(profile) = identity.narrow(&LOGIN_PROFILE, owner).filter(|it| it.hash.is_some())
         {
             let changed = Timestamp::from_ms(profile.changed_ms);
             credentials.push(held(Kind::Password, String::new(), changed, signed_in));

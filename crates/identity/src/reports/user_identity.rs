@@ -8,7 +8,7 @@
 use model::{AccountId, Arn, Credential, Timestamp, UniqueId};
 
 use crate::{
-    Caller, Identity, Principal,
+    Caller, Principal, Reader,
     authz::principal::{Federation, Session},
     credentials::credential::find_key,
     sts::{
@@ -85,7 +85,7 @@ pub struct SessionIssuer {
 
 impl UserIdentity {
     /// Of a caller, as the state has it.
-    pub fn of(identity: &Identity, caller: &Caller) -> Self {
+    pub fn of(identity: &dyn Reader, caller: &Caller) -> Self {
         let face = caller.entity().map(|entity| identity.face(entity));
         let kind = match (caller.federated_name(), caller.principal) {
             (Some(_), _) => CallerKind::FederatedUser,
@@ -130,7 +130,7 @@ impl UserIdentity {
 }
 
 fn of_session(
-    identity: &Identity,
+    identity: &dyn Reader,
     session: &Session,
     issuer: Option<SessionIssuer>,
 ) -> SessionIdentity {
@@ -148,7 +148,7 @@ fn of_session(
 }
 
 /// The account that the id of an access key tells, long-term or temporary, usable or not.
-pub fn account_of_key(identity: &Identity, key_id: &str) -> Option<AccountId> {
+pub fn account_of_key(identity: &dyn Reader, key_id: &str) -> Option<AccountId> {
     let session = || key_id.parse::<UniqueId>().ok()?.session_account();
     find_key(identity, key_id).map(|found| found.account).or_else(session)
 }

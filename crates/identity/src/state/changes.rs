@@ -8,13 +8,11 @@ use std::{collections::VecDeque, fmt};
 
 use model::{Key, KeyRef, UniqueId, UniqueIdKind};
 
-use crate::{
-    Identity, NameKey,
-    state::{
-        entity::Entity,
-        field::{self, ACCESS_KEY, AWS_POLICY, ISSUED},
-    },
+use super::{
+    entity::Entity,
+    field::{self, ACCESS_KEY, AWS_POLICY, ISSUED},
 };
+use crate::NameKey;
 
 /// The size of the table in a state with few changes. Tests copy such states very often.
 const BUCKETS_MIN: usize = 1 << 12;
@@ -37,28 +35,15 @@ pub(crate) const SHARED_HEADS: Bucket = Bucket(3);
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ChangePosition(pub(crate) u64);
 
-impl Identity {
-    /// Returns the current position.
-    pub fn change_position(&self) -> ChangePosition {
-        ChangePosition(self.changes().now)
-    }
-
-    /// Returns true if nothing but users, roles and access keys has changed after `position`. Each
-    /// [`crate::Profile`] and [`crate::ValidCaller`] tells whether such a change affects it.
-    pub fn only_principals_changed(&self, ChangePosition(moment): ChangePosition) -> bool {
-        moment >= self.changes().since.max(self.changes().last_shared)
-    }
-}
-
 /// When each bucket last changed.
 #[derive(Clone)]
 pub(crate) struct Changes {
-    now: u64,
+    pub(crate) now: u64,
     last: Box<[u64]>,
     /// Everything before is forgotten.
-    since: u64,
+    pub(crate) since: u64,
     /// The last change of anything but a user, a role or an access key.
-    last_shared: u64,
+    pub(crate) last_shared: u64,
     /// The latest changes of access keys, each with its moment, oldest first.
     access_keys: VecDeque<(u64, UniqueId)>,
 }

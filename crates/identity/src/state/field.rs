@@ -5,18 +5,22 @@
 //!
 //! **Must not know:** the calls that write a field.
 
+pub(crate) mod readings;
 mod rules;
+pub(crate) mod secrets;
 mod table;
 #[cfg(test)]
 mod tests;
 
-use std::{marker::PhantomData, sync::LazyLock};
+use std::{marker::PhantomData, ops::Deref, sync::LazyLock};
 
+use crdt::Sibling;
 use model::{AccountId, Key, KeyRef, UniqueId};
-use wire::v1;
+use wire::{transaction::Meta, v1};
 
+use self::readings::Reading;
 pub(crate) use self::{rules::*, table::*};
-use crate::state::entity::Entity;
+use super::entity::Entity;
 
 /// The data format that this version supports. It grows by one with each release that adds fields
 /// or changes how they are read.
@@ -83,6 +87,33 @@ impl<M> Field<M> {
     /// [`Self::key`] without an allocation.
     pub(crate) fn key_array(&self, Entity { account, id }: Entity) -> [u8; Key::QUALIFIER_AT] {
         Key::fixed_part(account, id, self.tag)
+    }
+}
+
+/// A field with its narrow reading `R`, as a row of the table declares it.
+pub(crate) struct Narrowed<M, R>(Field<M>, PhantomData<R>);
+
+impl<M, R: Reading<M>> Narrowed<M, R> {
+    const fn new(tag: u16) -> Self {
+        Self(Field::new(tag), PhantomData)
+    }
+
+    pub(crate) const fn tag(&self) -> u16 {
+        self.0.tag
+    }
+
+    /// Returns the value of a slot on which a decision may rely.
+    #[expect(clippy::unused_self, reason = "the field selects the reading")]
+    pub(crate) fn narrow(&self, siblings: &[Sibling<Meta>]) -> R::Value {
+        R::narrow(siblings)
+    }
+}
+
+impl<M, R> Deref for Narrowed<M, R> {
+    type Target = Field<M>;
+
+    fn deref(&self) -> &Field<M> {
+        &self.0
     }
 }
 

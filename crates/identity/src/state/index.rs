@@ -6,8 +6,11 @@
 //!
 //! **Must not know:** calls, callers.
 
+pub(crate) mod bin_topics;
+pub(crate) mod call_kind;
+pub(crate) mod counted;
 mod documents;
-mod ends;
+pub(crate) mod ends;
 mod namesakes;
 mod whole;
 
@@ -22,27 +25,25 @@ use model::{AccountId, KeyRef, UniqueId, UniqueIdKind};
 use policy::Document;
 use wire::{transaction::Meta, v1};
 
+use self::{
+    call_kind::CallKind,
+    counted::Counted,
+    documents::{document_kind, documents},
+    namesakes::Fate,
+};
 pub(crate) use self::{
     documents::{deny_all, parse_document},
     whole::Indexing,
 };
-use self::{
-    documents::{document_kind, documents},
-    namesakes::Fate,
-};
-use super::field::SERVICE_CREDENTIAL;
-use crate::{
-    NameKey,
-    merge::{over_limit::Counted, revocations::CallKind},
-    state::{
-        field::{
-            self, ACCESS_KEY, AWS_POLICY, BOUNDARY, DELEGATION_DECISION, DIRECTORY_PROFILE,
-            EXTERNAL_ID, HEAD, MFA_OWNER, NAME,
-        },
-        read::read,
-        small_set::{SmallSet, take},
+use super::{
+    field::{
+        self, ACCESS_KEY, AWS_POLICY, BOUNDARY, DELEGATION_DECISION, DIRECTORY_PROFILE,
+        EXTERNAL_ID, HEAD, MFA_OWNER, NAME, SERVICE_CREDENTIAL,
     },
+    read::read,
+    small_set::{SmallSet, take},
 };
+use crate::NameKey;
 
 /// A policy document of the state, parsed.
 #[derive(Clone, Debug, PartialEq)]
@@ -490,7 +491,8 @@ fn entries(key: &KeyRef<'_>, siblings: &[Sibling<Meta>], mut each: impl FnMut(En
     let KeyRef { account, id, tag, qualifier } = *key;
     if tag == super::field::BIN_ENTRY.tag() {
         let values = siblings.iter().filter_map(|sibling| sibling.value.as_deref());
-        let topics = values.flat_map(|value| crate::undelete::bin::topics(account, value));
+        let topics =
+            values.flat_map(|value| crate::state::index::bin_topics::topics(account, value));
         return topics.for_each(|target| each(Entry::Source { account, target, source: id }));
     }
     let possible = siblings.iter().any(|sibling| sibling.value.is_some());

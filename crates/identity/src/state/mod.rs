@@ -4,14 +4,11 @@
 //! field and says how it reads while it has conflicting values.
 
 pub(crate) mod changes;
+pub(crate) mod conflict;
 pub(crate) mod entity;
 pub(crate) mod field;
 pub(crate) mod index;
+pub(crate) mod names;
+pub(crate) mod quota;
 pub(crate) mod read;
-mod replicated;
 pub(crate) mod small_set;
-pub mod starts;
-mod writes;
-
-pub use self::replicated::*;
-pub(crate) use self::writes::Writes;

@@ -38,6 +38,16 @@ impl<T> Read<T> {
         one.into_iter().chain(many.into_iter().flatten().flatten())
     }
 
+    /// [`Self::may`], by value.
+    pub(crate) fn into_values(self) -> impl Iterator<Item = T> {
+        let (one, many) = match self {
+            Self::Absent => (None, Vec::new()),
+            Self::Known(value) => (Some(value), Vec::new()),
+            Self::Contested(sides) => (None, sides),
+        };
+        one.into_iter().chain(many.into_iter().flatten())
+    }
+
     /// The value to show: of contested ones that with the least dot.
     pub fn shown(&self) -> Option<&T> {
         self.may().next()

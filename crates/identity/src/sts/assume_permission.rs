@@ -6,20 +6,20 @@
 
 use policy::{Decision, TrustGrant, Verdict};
 
+use super::trust_policy::{trust, untrusted};
 use crate::{
-    Ctx, Error, Identity,
+    Ctx, Error, Reader,
     authority::Needs,
     authz::authorize::{Extra, decide, demand_granted, denied, resource_tags},
-    merge::record::note_spared,
+    call::decisions::note_spared,
     state::entity::Entity,
-    sts::trust_policy::{trust, untrusted},
 };
 
 /// The caller's own policies and the role's trust policy together. AWS: within one account, a trust
 /// policy that names the caller itself is enough; one that names the account leaves it to the
 /// account's policies; across accounts both must allow. Returns the grants that the call needs.
 pub(super) fn permit_action(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     (action, resource): (&str, &str),
     role: Option<Entity>,
@@ -48,7 +48,7 @@ pub(super) fn permit_action(
         if !own.is_allowed() {
             demand_granted(identity, ctx, action, resource, &extra)?;
         }
-        note_spared(action);
+        note_spared(identity, action);
         return Ok(Needs::default());
     }
     if own.is_allowed() {

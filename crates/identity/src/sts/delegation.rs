@@ -30,12 +30,12 @@ pub use self::{
     summary::{GetSummary, Summary},
 };
 use crate::{
-    Ctx, EntityType, Error, Identity, Listing, Outcome, Page, Quota, Reply,
+    Ctx, EntityType, Error, Listing, Outcome, Page, Quota, Reader, Reply,
     authority::Needs,
     authz::authorize::{Extra, demand, demand_granted},
-    merge::fact::Fact,
+    call::writes::Writes,
+    facts::fact::Fact,
     state::{
-        Writes,
         entity::{Entity, arn},
         field::{
             DELEGATED_POLICY, DELEGATION_CHANGED, DELEGATION_DECISION, DELEGATION_NOTES,
@@ -245,7 +245,7 @@ enum By {
 
 /// The request, if the caller may make the call on it and knows of it.
 fn admit<'a>(
-    identity: &'a Identity,
+    identity: &'a dyn Reader,
     ctx: &Ctx<'_>,
     (action, id): (&str, &str),
     by: By,
@@ -290,12 +290,12 @@ fn own(found: &Found<'_>, ctx: &Ctx<'_>, id: &str) -> Result<Entity, Error> {
 }
 
 /// Whether a request ended so long ago that another may have its place and its name.
-fn is_over(identity: &Identity, ctx: &Ctx<'_>, id: UniqueId) -> bool {
+fn is_over(identity: &dyn Reader, ctx: &Ctx<'_>, id: UniqueId) -> bool {
     Found::of(identity, id.as_str()).is_none_or(|found| found.is_over(ctx.now))
 }
 
 /// Makes room for one more, in the place of those that ended long ago.
-fn make_room(identity: &Identity, ctx: &Ctx<'_>, writes: &mut Writes) -> Result<(), Error> {
+fn make_room(identity: &dyn Reader, ctx: &Ctx<'_>, writes: &mut Writes) -> Result<(), Error> {
     let account = ctx.caller.account;
     let all = identity.index().heads(account, KIND);
     let over = all.filter(|id| is_over(identity, ctx, *id)).take(FORGOTTEN_MAX);
@@ -307,7 +307,7 @@ fn make_room(identity: &Identity, ctx: &Ctx<'_>, writes: &mut Writes) -> Result<
 }
 
 pub(crate) fn create(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     asked: &CreateDelegationRequest,
 ) -> Result<Outcome, Error> {
@@ -378,7 +378,7 @@ fn message(asked: &CreateDelegationRequest) -> v1::DelegationRequest {
 }
 
 pub(crate) fn associate(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     OneDelegationRequest { id }: &OneDelegationRequest,
 ) -> Result<Outcome, Error> {
@@ -408,7 +408,7 @@ pub(crate) fn associate(
 }
 
 pub(crate) fn get(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     GetDelegationRequest { id, check }: &GetDelegationRequest,
 ) -> Result<Box<GotDelegationRequest>, Error> {
@@ -419,7 +419,7 @@ pub(crate) fn get(
 
 /// What the caller's account took on, and what it asked for itself.
 pub(crate) fn list(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     ListDelegationRequests { owner, page }: &ListDelegationRequests,
 ) -> Result<Listing<DelegationRequest>, Error> {
@@ -437,7 +437,7 @@ pub(crate) fn list(
 }
 
 pub(crate) fn update(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     AnswerDelegationRequest { id, notes }: &AnswerDelegationRequest,
 ) -> Result<Outcome, Error> {
@@ -451,7 +451,7 @@ pub(crate) fn update(
 }
 
 pub(crate) fn accept(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     OneDelegationRequest { id }: &OneDelegationRequest,
 ) -> Result<Outcome, Error> {
@@ -475,7 +475,7 @@ pub(crate) fn accept(
 }
 
 /// What was done about a request that somebody took on.
-fn changed(identity: &Identity, ctx: &Ctx<'_>, mut writes: Writes, id: UniqueId) -> Outcome {
+fn changed(identity: &dyn Reader, ctx: &Ctx<'_>, mut writes: Writes, id: UniqueId) -> Outcome {
     writes.reassert_head(identity, id);
     writes.put(&DELEGATION_CHANGED, id, &v1::Number { number: ctx.now.ms() });
     Outcome::written(writes, Reply::Done)
@@ -484,7 +484,7 @@ fn changed(identity: &Identity, ctx: &Ctx<'_>, mut writes: Writes, id: UniqueId)
 /// Whatever was decided before, and however late it is: a rejection takes back an approval, and the
 /// sessions that came of it. AWS takes none back once the token was sent.
 pub(crate) fn reject(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     AnswerDelegationRequest { id, notes }: &AnswerDelegationRequest,
 ) -> Result<Outcome, Error> {
@@ -502,7 +502,7 @@ pub(crate) fn reject(
 }
 
 pub(crate) fn send_token(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     OneDelegationRequest { id }: &OneDelegationRequest,
 ) -> Result<Outcome, Error> {

@@ -12,8 +12,11 @@ use std::{fmt, str::FromStr};
 use model::{Arn, Constraint, Credential, SessionName};
 use wire::v1;
 
+use super::{
+    Credentials, Duration, check_session_policy, issue, long_duration, session_policies, tag_claims,
+};
 use crate::{
-    Authority, Ctx, Error, Identity, Quota,
+    Authority, Ctx, Error, Quota, Reader,
     authz::{
         authorize::{demand, request_tags},
         principal::federated_user_arn,
@@ -21,10 +24,6 @@ use crate::{
     iam::{
         policy::PolicyArn,
         tag::{self, Tag},
-    },
-    sts::{
-        Credentials, Duration, check_session_policy, issue, long_duration, session_policies,
-        tag_claims,
     },
 };
 
@@ -80,7 +79,7 @@ pub struct FederatedUser {
 }
 
 pub(crate) fn token(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     query: &GetFederationToken,
 ) -> Result<FederatedUser, Error> {
@@ -113,7 +112,14 @@ pub(crate) fn token(
     };
     let claims = crate::authority::abridge(identity, claims);
     Ok(FederatedUser {
-        credentials: issue(ctx, account, long_duration(ctx, *duration), claims, *token_bytes_min)?,
+        credentials: issue(
+            identity,
+            ctx,
+            account,
+            long_duration(ctx, *duration),
+            claims,
+            *token_bytes_min,
+        )?,
         arn,
         federated_user_id: format!("{account}:{name}"),
         packed_policy_size,

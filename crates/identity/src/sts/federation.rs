@@ -10,8 +10,15 @@ use model::{AccountId, Arn, Entropy, SessionName, SourceIdentity, Timestamp, Uni
 use policy::{Context, ContextValue, Request, Verdict, evaluate_federated};
 use wire::v1;
 
+use super::{
+    AssumedRole, Duration, RoleSession,
+    origin::{OriginContext, SET_CONTEXT},
+    provider_claims, saml_assertion,
+    session_tags::SessionTags,
+    web_identity::{self, built_in},
+};
 use crate::{
-    Accounts, Authority, Caller, Error, Identity, KeyRing, RequestContext,
+    Accounts, Authority, Caller, Error, KeyRing, Reader, RequestContext,
     authority::grant::trust_keys,
     authz::{
         authorize::{find_arn, resource_tags},
@@ -19,25 +26,18 @@ use crate::{
         principal::{FEDERATED_PROVIDER, request_context},
         profile::KeyGroups,
     },
+    call::decisions::note_trust,
     iam::{
         policy::PolicyArn,
         role::max_session_duration,
         saml_provider::{EncryptionMode, encryption},
     },
-    merge::record::note_trust,
     state::{
         entity::Entity,
         field::{
             CONTEXT_PROVIDER, OIDC_CLIENT_ID, OIDC_THUMBPRINTS, SAML_ENCRYPTION, SAML_METADATA,
             TRUST_POLICY,
         },
-    },
-    sts::{
-        AssumedRole, Duration, RoleSession,
-        origin::{OriginContext, SET_CONTEXT},
-        provider_claims, saml_assertion,
-        session_tags::SessionTags,
-        web_identity::{self, built_in},
     },
 };
 
@@ -123,7 +123,7 @@ pub(crate) fn account_of(accounts: &Accounts, role: &Arn) -> Option<AccountId> {
 
 /// Gives the session, if the role trusts the provider with the subject.
 pub(crate) fn assume(
-    identity: &Identity,
+    identity: &dyn Reader,
     unsigned: &Unsigned<'_>,
     wanted: &RoleRequest,
     vouched: Vouched<'_>,
@@ -168,7 +168,7 @@ pub(crate) fn assume(
 /// Decides again the request that gave the session `issued`. `None` means no. The token or
 /// assertion is gone, so the settings that verified it must be unchanged.
 pub(crate) fn assumes_again(
-    identity: &Identity,
+    identity: &dyn Reader,
     unsigned: &Unsigned<'_>,
     issued: &Caller,
     v1::grant::Federated { client_id, alias, keys, absent_keys }: &v1::grant::Federated,
@@ -191,7 +191,7 @@ pub(crate) fn assumes_again(
             && has_same_context
             && has_same_encryption
             && settings.iter().all(|key| authority.saw(identity, key))
-            && (is_saml || identity.read_of(&OIDC_CLIENT_ID, provider, client_id).must().is_some())
+            && (is_saml || identity.narrow_of(&OIDC_CLIENT_ID, provider, client_id).is_some())
     };
     entity.into_iter().chain(registered).all(verifies).then_some(())?;
     let mut more_keys: Keys =
@@ -220,7 +220,7 @@ pub(crate) fn assumes_again(
 }
 
 /// A token can have dozens of claims, so the grant keeps those that the trust policy mentions.
-fn grant(identity: &Identity, role: Entity, vouched: &Vouched<'_>) -> v1::grant::Kind {
+fn grant(identity: &dyn Reader, role: Entity, vouched: &Vouched<'_>) -> v1::grant::Kind {
     let mentioned = trust_keys(identity, role);
     let is_kept = |key: &String| key.ends_with('*') || mentioned.contains(&fold(key));
     let keys = vouched.more_keys.iter().filter(|(key, _)| is_kept(key));
@@ -233,7 +233,7 @@ fn grant(identity: &Identity, role: Entity, vouched: &Vouched<'_>) -> v1::grant:
 }
 
 /// Returns the providers' condition keys that the trust policy mentions and `given` lacks.
-fn unanswered(identity: &Identity, role: Entity, given: [&Keys; 2]) -> Vec<String> {
+fn unanswered(identity: &dyn Reader, role: Entity, given: [&Keys; 2]) -> Vec<String> {
     let mut keys = trust_keys(identity, role);
     keys.retain(|key| !["aws:", "iam:", "sts:"].iter().any(|own| key.starts_with(own)));
     given.into_iter().flatten().for_each(|(key, _)| _ = keys.remove(&fold(key)));
@@ -243,7 +243,7 @@ fn unanswered(identity: &Identity, role: Entity, given: [&Keys; 2]) -> Vec<Strin
 /// Evaluates the role's trust policy on the provider's claims. A missing role gives the same error
 /// as a refusal.
 pub(crate) fn permit(
-    identity: &Identity,
+    identity: &dyn Reader,
     unsigned: &Unsigned<'_>,
     role_arn: &Arn,
     vouched: &Vouched<'_>,
@@ -307,7 +307,7 @@ pub(crate) fn permit(
 
 /// Returns true if a `Deny` in the role's trust policy applies to the action of `vouched`.
 pub(crate) fn denies(
-    identity: &Identity,
+    identity: &dyn Reader,
     unsigned: &Unsigned<'_>,
     role: Entity,
     vouched: &Vouched<'_>,
@@ -324,7 +324,7 @@ pub(crate) fn denies(
 
 /// What the conditions of a trust policy see.
 fn context(
-    identity: &Identity,
+    identity: &dyn Reader,
     unsigned: &Unsigned<'_>,
     role: Entity,
     vouched: &Vouched<'_>,
@@ -379,7 +379,7 @@ pub(super) fn insert_keys(context: &mut Context, keys: &[(String, Vec<String>)])
 
 /// The condition keys that a session of an account's role may have by an identity provider.
 pub(crate) fn possible_keys(
-    identity: &Identity,
+    identity: &dyn Reader,
     account: AccountId,
 ) -> impl Iterator<Item = String> {
     web_identity::possible_keys(identity, account)

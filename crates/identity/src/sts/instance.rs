@@ -12,24 +12,23 @@ use model::{
 use policy::{ContextValue, Request, evaluate_service};
 use wire::v1;
 
+use super::{AssumedRole, RoleSession, federation::Unsigned, session_tags::SessionTags};
 use crate::{
-    Authority, Caller, Ctx, Error, Identity, Outcome, Read, Reply, Session,
+    Authority, Caller, Ctx, Error, Outcome, Reader, Reply, Session,
     authz::{
         authorize::resource_tags, node_keys::NodeKeys, principal::request_context,
         profile::KeyGroups,
     },
+    call::{decisions::note_trust, writes::Writes},
     credentials::instance::{self, Instance, InstanceRefusal, Status},
     iam::{
         instance_profile::{SERVICE, usable_role},
         role::max_session_duration,
     },
-    merge::record::note_trust,
     state::{
-        Writes,
         entity::Entity,
-        field::{INSTANCE_KEY, TRUST_POLICY},
+        field::{INSTANCE_KEY, TRUST_POLICY, readings::InConflict},
     },
-    sts::{AssumedRole, RoleSession, federation::Unsigned, session_tags::SessionTags},
 };
 
 /// A role session, with the facts that the agent serves as metadata.
@@ -50,7 +49,7 @@ pub struct InstanceSession {
 /// # Errors
 /// When the instance, the key or the enrolment token is not valid.
 pub fn authenticate(
-    identity: &Identity,
+    identity: &dyn Reader,
     request: &SessionRequest,
     now: Timestamp,
 ) -> Result<Instance, InstanceRefusal> {
@@ -64,19 +63,18 @@ pub fn authenticate(
     {
         return Err(InstanceRefusal::WrongToken);
     }
-    match (identity.read(&INSTANCE_KEY, entity), &request.enrolment_secret) {
+    match (identity.narrow(&INSTANCE_KEY, entity), &request.enrolment_secret) {
         // This includes an enrolment that is repeated after a lost reply.
-        (Read::Known(key), _) if key.ed25519 == request.public_key => {}
-        (Read::Absent, Some(_)) if now.ms() >= registration.token_expires_ms => {
+        (Ok(Some(key)), _) if key.ed25519 == request.public_key => {}
+        (Ok(None), Some(_)) if now.ms() >= registration.token_expires_ms => {
             return Err(InstanceRefusal::ExpiredToken);
         }
-        (Read::Absent, Some(_)) if Authority::admits_at(identity, &registration.authority, now) => {
-        }
-        (Read::Absent, Some(_)) => return Err(InstanceRefusal::RevokedToken),
-        (Read::Absent, None) => return Err(InstanceRefusal::NotEnrolled),
-        (Read::Known(_), Some(_)) => return Err(InstanceRefusal::UsedToken),
-        (Read::Known(_), None) => return Err(InstanceRefusal::OtherKey),
-        (Read::Contested(_), _) => return Err(InstanceRefusal::Conflict),
+        (Ok(None), Some(_)) if Authority::admits_at(identity, &registration.authority, now) => {}
+        (Ok(None), Some(_)) => return Err(InstanceRefusal::RevokedToken),
+        (Ok(None), None) => return Err(InstanceRefusal::NotEnrolled),
+        (Ok(Some(_)), Some(_)) => return Err(InstanceRefusal::UsedToken),
+        (Ok(Some(_)), None) => return Err(InstanceRefusal::OtherKey),
+        (Err(InConflict), _) => return Err(InstanceRefusal::Conflict),
     }
     let fingerprint = Some(fingerprint(&request.public_key));
     Ok(Instance { status: Status::Enrolled, fingerprint, ..instance::show(identity, entity, now) })
@@ -87,7 +85,7 @@ pub fn authenticate(
 /// # Errors
 /// As [`authenticate`], or when the profile has no role that trusts the instance.
 pub fn assume(
-    identity: &Identity,
+    identity: &dyn Reader,
     unsigned: &Unsigned<'_>,
     request: &SessionRequest,
 ) -> Result<InstanceSession, Error> {
@@ -124,7 +122,7 @@ pub fn assume(
 
 /// Decides again the request that gave the session `issued`. `None` means no.
 pub(crate) fn assumes_again(
-    identity: &Identity,
+    identity: &dyn Reader,
     unsigned: &Unsigned<'_>,
     issued: &Caller,
 ) -> Option<bool> {
@@ -142,7 +140,7 @@ pub(crate) fn assumes_again(
 /// The reply's session has no record, so a node discards it and issues another. With the record in
 /// this transaction, any concurrent edit of the role would suspend the instance.
 pub(crate) fn enrol(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     enrolment: &SessionRequest,
 ) -> Result<Outcome, Error> {
@@ -178,11 +176,11 @@ impl Session {
 
 impl Caller {
     /// Returns false if the caller's session came from an instance or a key that is not valid.
-    pub(crate) fn has_valid_instance(&self, identity: &Identity) -> bool {
+    pub(crate) fn has_valid_instance(&self, identity: &dyn Reader) -> bool {
         let Some(session) = &self.session else { return true };
         let Some(instance) = session.instance() else { return true };
-        let key = identity.read(&INSTANCE_KEY, instance);
-        let Some(marker) = key.must().map(|key| key_marker(&key.ed25519)) else { return false };
+        let key = identity.narrow(&INSTANCE_KEY, instance).ok().flatten();
+        let Some(marker) = key.map(|key| key_marker(&key.ed25519)) else { return false };
         identity.can_act(instance) && session.assumers.iter().any(|(_, id)| id.as_str() == marker)
     }
 }
@@ -192,7 +190,12 @@ fn key_marker(public_key: &[u8]) -> String {
     format!("K{:.20}", fingerprint(public_key).to_ascii_uppercase())
 }
 
-fn trusts(identity: &Identity, unsigned: &Unsigned<'_>, role: Entity, instance: &Instance) -> bool {
+fn trusts(
+    identity: &dyn Reader,
+    unsigned: &Unsigned<'_>,
+    role: Entity,
+    instance: &Instance,
+) -> bool {
     let sides = identity.document(&TRUST_POLICY, role, "").iter();
     let versions: Option<Vec<_>> =
         sides.map(|side| Some(side.as_ref()?.document.clone())).collect();

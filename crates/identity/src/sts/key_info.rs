@@ -3,7 +3,7 @@
 use model::{AccountId, UniqueId};
 
 use crate::{
-    Ctx, EntityType, Error, Identity,
+    Ctx, EntityType, Error, Reader,
     authz::authorize::{Extra, demand},
     credentials::credential::find_key,
 };
@@ -17,7 +17,7 @@ pub struct GetAccessKeyInfo {
 
 /// The state has the long-term keys. A session is not stored, so its key's id holds the account.
 pub(crate) fn access_key_info(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     GetAccessKeyInfo { key_id }: &GetAccessKeyInfo,
 ) -> Result<AccountId, Error> {

@@ -9,13 +9,16 @@ use wire::v1;
 
 use super::trust_policy::trust;
 use crate::{
-    Caller, Ctx, Error, Identity, Read,
+    Caller, Ctx, Error, Reader,
     authz::authorize::{Extra, decide_granted, denied, resource_tags},
     iam::{
         context_provider::{ContextProvider, SUBJECT_TYPES, age_key},
         provider::ProviderFault,
     },
-    state::{entity::Entity, field::CONTEXT_PROVIDER},
+    state::{
+        entity::Entity,
+        field::{CONTEXT_PROVIDER, readings::InConflict},
+    },
 };
 
 /// The prefixes of the condition keys, in lower case.
@@ -55,15 +58,15 @@ impl OriginContext {
 
     /// Applies a provider's settings. `claim` returns the values of a claim that is present.
     pub(crate) fn map(
-        identity: &Identity,
+        identity: &dyn Reader,
         provider: Entity,
         issuer: &str,
         claim: impl Fn(&str) -> Option<Vec<String>>,
     ) -> Result<Self, ProviderFault> {
-        let settings = match identity.read(&CONTEXT_PROVIDER, provider) {
-            Read::Absent => return Ok(Self::default()),
-            Read::Known(settings) if identity.can_act(provider) => ContextProvider::from(settings),
-            Read::Known(_) | Read::Contested(_) => return Err(ProviderFault::ContextConflict),
+        let settings = match identity.narrow(&CONTEXT_PROVIDER, provider) {
+            Ok(None) => return Ok(Self::default()),
+            Ok(Some(settings)) if identity.can_act(provider) => ContextProvider::from(settings),
+            Ok(Some(_)) | Err(InConflict) => return Err(ProviderFault::ContextConflict),
         };
         let optional = |name: &str| claim(name).map(|values| single(name, values)).transpose();
         let required = |name: &str| optional(name)?.ok_or_else(|| fault(name, "is missing"));
@@ -127,7 +130,7 @@ impl Caller {
 /// Authorizes passing the caller's origin to a session of `role`. AWS: identity policies and the
 /// trust policy can only deny this, but all limiting policies must allow it.
 pub(super) fn permit_chaining(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     (role, role_arn): (Entity, &str),
     told: &Extra,

@@ -20,17 +20,17 @@ use model::{AccountId, Arn, Constraint, OidcProviderName, Secret, Timestamp, Uni
 use policy::ContextValue;
 use serde_json::{Map, Value, json};
 use thiserror::Error as ThisError;
-use wire::{Message as _, v1};
+use wire::v1;
 
 use crate::{
-    Command, Ctx, EntityType, Error, Identity, Outcome, Read, Reply,
+    Ctx, EntityType, Error, Outcome, Reader, Reply,
     authority::Needs,
     authz::authorize::{demand, request_tags},
+    call::writes::Writes,
     iam::tag::{self, Tag},
     state::{
-        Writes,
         entity::Entity,
-        field::{OUTBOUND_FEDERATION, TAG, TOKEN_KEY},
+        field::{OUTBOUND_FEDERATION, TAG, TOKEN_KEY, secrets::token_key_aad},
     },
 };
 
@@ -228,22 +228,22 @@ fn owner(account: AccountId) -> Entity {
 }
 
 /// The issuer's URL, if every side has the feature enabled.
-fn enabled(identity: &Identity, account: AccountId) -> Option<String> {
-    let read = identity.read(&OUTBOUND_FEDERATION, owner(account));
-    let v1::OutboundFederation { issuer, enabled } = read.must()?;
-    enabled.then(|| issuer.clone())
+pub(crate) fn enabled(identity: &dyn Reader, account: AccountId) -> Option<String> {
+    let v1::OutboundFederation { issuer, enabled } =
+        identity.narrow(&OUTBOUND_FEDERATION, owner(account))?;
+    enabled.then_some(issuer)
 }
 
 /// The keys that must exist, the newest first.
-fn keys(identity: &Identity, account: AccountId) -> Vec<(Box<str>, v1::TokenKey)> {
-    let all = identity.read_all(&TOKEN_KEY, owner(account)).into_iter();
-    let mut keys: Vec<_> = all.filter_map(|(id, key)| Some((id, key.must()?.clone()))).collect();
+pub(crate) fn keys(identity: &dyn Reader, account: AccountId) -> Vec<(Box<str>, v1::TokenKey)> {
+    let all = identity.narrow_all(&TOKEN_KEY, owner(account)).into_iter();
+    let mut keys: Vec<_> = all.filter_map(|(id, key)| Some((id, key?))).collect();
     keys.sort_by(|(a_id, a), (b_id, b)| (b.created_ms, b_id).cmp(&(a.created_ms, a_id)));
     keys
 }
 
 /// What is shown of an account; `None` if it never had the feature.
-pub fn issuer(identity: &Identity, account: AccountId) -> Option<Issuer> {
+pub fn issuer(identity: &dyn Reader, account: AccountId) -> Option<Issuer> {
     let read = identity.read(&OUTBOUND_FEDERATION, owner(account));
     let url = read.shown()?.issuer.clone();
     let keys = keys(identity, account).into_iter().map(|(_, key)| key.public_key).collect();
@@ -253,7 +253,7 @@ pub fn issuer(identity: &Identity, account: AccountId) -> Option<Issuer> {
 /// Whether an account of this cluster is, or was, the issuer that an identity provider is called
 /// after. Its tokens give no sessions here: they would end neither with the session that asked for
 /// them nor when it is revoked. AWS: "Within a partition, use AssumeRole".
-pub(crate) fn is_own_issuer(identity: &Identity, name: &OidcProviderName) -> bool {
+pub(crate) fn is_own_issuer(identity: &dyn Reader, name: &OidcProviderName) -> bool {
     let account = name.as_str().rsplit('/').next().and_then(|account| account.parse().ok());
     account.is_some_and(|account| {
         let read = identity.read(&OUTBOUND_FEDERATION, owner(account));
@@ -261,12 +261,8 @@ pub(crate) fn is_own_issuer(identity: &Identity, name: &OidcProviderName) -> boo
     })
 }
 
-pub(crate) fn key_aad(account: AccountId, id: &str) -> String {
-    format!("{account}|{id}|token_key")
-}
-
 pub(crate) fn enable(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     EnableOutboundFederation { issuers, keys: new }: &EnableOutboundFederation,
 ) -> Result<Outcome, Error> {
@@ -287,7 +283,7 @@ pub(crate) fn enable(
         for (older, _) in of_algorithm.skip(1) {
             writes.remove_of(&TOKEN_KEY, root, older);
         }
-        let (aad, nonce) = (key_aad(account, id), format!("token-key-nonce-{id}"));
+        let (aad, nonce) = (token_key_aad(account, id), format!("token-key-nonce-{id}"));
         let sealed = ctx.keys.seal(&aad, private_key.expose(), ctx.entropy, &nonce);
         let key = v1::TokenKey {
             algorithm: algorithm.to_owned(),
@@ -301,7 +297,7 @@ pub(crate) fn enable(
 }
 
 pub(crate) fn disable(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     DisableOutboundFederation: &DisableOutboundFederation,
 ) -> Result<Outcome, Error> {
@@ -316,21 +312,9 @@ pub(crate) fn disable(
     Ok(Outcome::written(writes, Reply::Done))
 }
 
-/// The call that writes such a value; what was never enabled is disabled. Enabling makes no new
-/// keys then.
-pub(crate) fn call(value: Option<&[u8]>) -> Option<Command> {
-    let message = value.map(v1::OutboundFederation::decode).transpose().ok()?;
-    let Some(v1::OutboundFederation { issuer, enabled: true }) = message else {
-        return Some(Command::DisableOutboundWebIdentityFederation(DisableOutboundFederation));
-    };
-    let (issuers, _account) = issuer.rsplit_once('/')?;
-    let enable = EnableOutboundFederation { issuers: Some(issuers.to_owned()), keys: Vec::new() };
-    Some(Command::EnableOutboundWebIdentityFederation(enable))
-}
-
 /// The issuer's URL.
 pub(crate) fn get(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     GetOutboundFederation: &GetOutboundFederation,
 ) -> Result<String, Error> {
@@ -363,7 +347,7 @@ fn told(
 }
 
 pub(crate) fn token(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     query: &GetWebIdentityToken,
 ) -> Result<WebIdentityToken, Error> {
@@ -396,7 +380,8 @@ pub(crate) fn token(
     }
     let (key_id, key) = signing_key(identity, account, query.algorithm)?;
     let sealed = key.private_key.as_ref().ok_or(Error::NoDataKey)?;
-    let private_key = ctx.keys.open(&key_aad(account, &key_id), sealed).ok_or(Error::NoDataKey)?;
+    let private_key =
+        ctx.keys.open(&token_key_aad(account, &key_id), sealed).ok_or(Error::NoDataKey)?;
     Ok(WebIdentityToken::ToSign(Box::new(TokenToSign {
         key_id: key_id.into(),
         algorithm: query.algorithm,
@@ -408,7 +393,7 @@ pub(crate) fn token(
 
 /// The newest key that every member has, or else the newest.
 fn signing_key(
-    identity: &Identity,
+    identity: &dyn Reader,
     account: AccountId,
     algorithm: SigningAlgorithm,
 ) -> Result<(Box<str>, v1::TokenKey), Error> {
@@ -417,7 +402,7 @@ fn signing_key(
     let root = UniqueId::root(account);
     let everywhere = keys.iter().position(|(id, _)| {
         let slot = identity.slot(&TOKEN_KEY.key_of(account, root, id));
-        slot.iter().all(|sibling| identity.unsettled_writes(&sibling.dot).is_none())
+        slot.iter().all(|sibling| identity.doubts().is_settled(identity.state(), &sibling.dot))
     });
     let at = everywhere.unwrap_or(0);
     let found = (at < keys.len()).then(|| keys.swap_remove(at));
@@ -426,7 +411,7 @@ fn signing_key(
 
 /// What a token says. AWS: "Understanding token claims".
 fn claims(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     GetWebIdentityToken { audience, tags, .. }: &GetWebIdentityToken,
     (issuer, expires): (String, Timestamp),
@@ -505,7 +490,7 @@ fn name_origin(claims: &mut Value, ctx: &Ctx<'_>, scope: &[String]) -> Result<()
 }
 
 /// The principal's ARN: of a session its role's.
-fn principal(identity: &Identity, ctx: &Ctx<'_>) -> Result<String, Error> {
+fn principal(identity: &dyn Reader, ctx: &Ctx<'_>) -> Result<String, Error> {
     let Some(entity) = ctx.caller.entity() else {
         return Ok(ctx.caller.arn(identity).to_string());
     };
@@ -519,12 +504,12 @@ fn principal(identity: &Identity, ctx: &Ctx<'_>) -> Result<String, Error> {
 }
 
 /// The tags of the principal, and before them those of its session; none that is contested.
-fn principal_tags(identity: &Identity, ctx: &Ctx<'_>) -> BTreeMap<String, String> {
-    let of_entity = ctx.caller.entity().map(|entity| identity.read_all(&TAG, entity));
-    let known = of_entity.into_iter().flatten().filter_map(|(fold, tag)| match tag {
-        Read::Known(v1::Tag { key, value }) => Some((String::from(fold), (key, value))),
-        Read::Absent | Read::Contested(_) => None,
-    });
+fn principal_tags(identity: &dyn Reader, ctx: &Ctx<'_>) -> BTreeMap<String, String> {
+    let of_entity = ctx.caller.entity().map(|entity| identity.narrow_all(&TAG, entity));
+    let known = of_entity
+        .into_iter()
+        .flatten()
+        .filter_map(|(fold, tag)| tag.map(|it| (String::from(fold), (it.key, it.value))));
     let mut tags: BTreeMap<String, (String, String)> = known.collect();
     for Tag { key, value } in ctx.caller.session.iter().flat_map(|session| &session.tags.tags) {
         tags.insert(key.fold(), (key.to_string(), value.to_string()));

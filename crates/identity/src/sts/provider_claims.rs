@@ -8,15 +8,15 @@ use model::{AccountId, UniqueIdKind, fold};
 use policy::{Context, Document, DocumentKind, facts};
 use wire::{Message as _, v1};
 
+use super::{
+    federation::{Keys, insert_federation, insert_keys},
+    saml_assertion::SESSION_KEYS,
+    web_identity::{SESSION_NAME, SUBJECT_KEYS, built_in, possible_keys},
+};
 use crate::{
-    Caller, Identity, Principal, Session,
+    Caller, Principal, Reader, Session,
     authz::{effective::layers_until, principal::Federation},
     state::entity::Entity,
-    sts::{
-        federation::{Keys, insert_federation, insert_keys},
-        saml_assertion::SESSION_KEYS,
-        web_identity::{SESSION_NAME, SUBJECT_KEYS, built_in, possible_keys},
-    },
 };
 
 /// The room for the values of claims that no policy of the role mentions yet.
@@ -25,7 +25,7 @@ const SAML: &str = "saml:";
 
 /// Returns the claims to keep in a session of `role`. `keys` are the subject's keys.
 pub(super) fn keep(
-    identity: &Identity,
+    identity: &dyn Reader,
     (role, session_policy): (Entity, Option<&str>),
     keys: &Keys,
     mut claims: Keys,
@@ -70,7 +70,7 @@ impl Federation {
 
 /// Adds the keys of a session's provider. A session that a federated one assumed has only the
 /// subject's keys, so the other claims are unknown there.
-pub(crate) fn insert(context: &mut Context, identity: &Identity, session: &Session) {
+pub(crate) fn insert(context: &mut Context, identity: &dyn Reader, session: &Session) {
     let Some(Federation { provider, keys, claims }) = session.federation.as_deref() else {
         for provider in session.oidc_providers() {
             insert_unknown(context, &format!("{}:", identity.face(provider).name));
@@ -115,14 +115,14 @@ impl Session {
 }
 
 /// Returns the prefixes of the claims of an account's providers, in lower case.
-pub(crate) fn prefixes(identity: &Identity, account: AccountId) -> impl Iterator<Item = String> {
+pub(crate) fn prefixes(identity: &dyn Reader, account: AccountId) -> impl Iterator<Item = String> {
     let providers = identity.all(account, UniqueIdKind::OidcProvider);
     let prefixes = providers.map(|(_, provider)| fold(&identity.face(provider).name) + ":");
     prefixes.filter(|prefix| facts::is_claim(prefix))
 }
 
 /// Returns a pattern for the claims of each provider, built-in ones included.
-pub(crate) fn patterns(identity: &Identity, account: AccountId) -> Vec<String> {
+pub(crate) fn patterns(identity: &dyn Reader, account: AccountId) -> Vec<String> {
     let all = prefixes(identity, account).chain(built_in::KEY_PREFIXES.map(str::to_owned));
     // A host without a dot shares its prefix with an application's keys.
     let of_subjects = possible_keys(identity, account).filter(|key| !facts::is_claim(key));
@@ -148,7 +148,11 @@ fn prefix(keys: &Keys) -> Option<&str> {
     keys.iter().find_map(|(key, _)| key.strip_suffix("sub").filter(|rest| rest.ends_with(':')))
 }
 
-fn mentioned(identity: &Identity, role: Entity, session_policy: Option<&str>) -> BTreeSet<String> {
+fn mentioned(
+    identity: &dyn Reader,
+    role: Entity,
+    session_policy: Option<&str>,
+) -> BTreeSet<String> {
     let (principal, credential) = (Principal::Role(role.id), model::Credential::Node(0));
     let caller = Caller { account: role.account, principal, credential, session: None };
     let (layers, _) = layers_until(identity, &caller).unwrap_or_default();

@@ -14,14 +14,14 @@ use model::{AccountId, Arn, Credential, UniqueId};
 use policy::{ContextValue, Document, DocumentKind};
 use wire::v1;
 
+use super::{Credentials, issue};
 use crate::{
-    Authority, Caller, Ctx, Error, Identity, OrganizationRefusal, Principal,
+    Authority, Caller, Ctx, Error, OrganizationRefusal, Principal, Reader,
     authz::{
         authorize::{Extra, allowed, demand, denied},
         check::principal_of,
     },
     organizations::root_access::{self, RootFeature},
-    sts::{Credentials, issue},
 };
 
 /// The longest session, in seconds.
@@ -152,7 +152,7 @@ impl RootTask {
     }
 
     /// Whether all is there that the session rests on.
-    pub(crate) fn stands(&self, identity: &Identity) -> bool {
+    pub(crate) fn stands(&self, identity: &dyn Reader) -> bool {
         self.task.feature.is_on(identity) && self.manager.check_can_act(identity).is_ok()
     }
 }
@@ -189,7 +189,7 @@ fn target_account(text: &str) -> Option<AccountId> {
 }
 
 pub(crate) fn assume(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     AssumeRoot { target, task, duration_secs, token_bytes_min }: &AssumeRoot,
 ) -> Result<AssumedRoot, Error> {
@@ -226,7 +226,7 @@ pub(crate) fn assume(
         ..ctx.caller.inherited_claims()
     };
     let secs = duration_secs.map_or(SECS_MAX, |secs| secs.min(SECS_MAX));
-    let credentials = issue(ctx, account, secs, claims, *token_bytes_min)?;
+    let credentials = issue(identity, ctx, account, secs, claims, *token_bytes_min)?;
     Ok(AssumedRoot { credentials, source_identity })
 }
 

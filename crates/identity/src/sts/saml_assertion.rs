@@ -16,18 +16,18 @@ use sha1::{Digest as _, Sha1};
 use thiserror::Error as ThisError;
 
 pub use self::assertion::Assertion;
+use super::{
+    AssumedRole,
+    federation::{self, Keys, RoleRequest, Unsigned, Vouched, account_of},
+    origin::OriginContext,
+};
 use crate::{
-    Accounts, Error, Identity,
+    Accounts, Error, Reader,
     iam::{
         saml_metadata::{self, SamlMetadata},
         saml_provider::{self, EncryptionMode, SamlProviderArn, SealedKeys},
     },
     state::{entity::Entity, field::SAML_METADATA},
-    sts::{
-        AssumedRole,
-        federation::{self, Keys, RoleRequest, Unsigned, Vouched, account_of},
-        origin::OriginContext,
-    },
 };
 
 /// Keys of a provider that assertions are verified with, at most: the first of its metadata.
@@ -167,7 +167,7 @@ pub struct SamlSession {
 /// # Errors
 /// [`AssertionRefusal::NoProvider`].
 pub fn provider_keys(
-    identity: &Identity,
+    identity: &dyn Reader,
     accounts: &Accounts,
     call: &AssumeRoleWithSaml,
 ) -> Result<ProviderKeys, Error> {
@@ -182,14 +182,14 @@ fn keys_of(metadata: &SamlMetadata) -> Vec<Vec<u8>> {
 
 /// The provider, and what it says of itself. If that is contested, nobody knows whom it is.
 fn find_provider(
-    identity: &Identity,
+    identity: &dyn Reader,
     accounts: &Accounts,
     AssumeRoleWithSaml { wanted, provider, .. }: &AssumeRoleWithSaml,
 ) -> Result<(Entity, SamlMetadata), AssertionRefusal> {
     let account = account_of(accounts, &wanted.role_arn);
     let found = account.and_then(|account| provider.find_exact(identity, account));
     let found = found.and_then(|provider| {
-        let metadata = saml_metadata::parse(&identity.read(&SAML_METADATA, provider).must()?.text);
+        let metadata = saml_metadata::parse(&identity.narrow(&SAML_METADATA, provider)?.text);
         Some((provider, metadata.ok()?))
     });
     found.ok_or(AssertionRefusal::NoProvider)
@@ -201,7 +201,7 @@ fn find_provider(
 /// # Errors
 /// Each [`AssertionRefusal`], and what is wrong with the session that is asked for.
 pub fn assume(
-    identity: &Identity,
+    identity: &dyn Reader,
     unsigned: &Unsigned<'_>,
     call: &AssumeRoleWithSaml,
     VerifiedAssertion { assertion, key, encrypted }: &VerifiedAssertion,

@@ -10,7 +10,7 @@ use policy::{ContextValue, Document, Source, SourceLabel};
 use wire::{Message as _, v1};
 
 use super::{Credentials, check_session_policy, mint_until};
-use crate::{Ctx, Error, Identity, authz::authorize::demand};
+use crate::{Ctx, Error, Reader, authz::authorize::demand};
 
 /// The number of scope-down policies that one session can have.
 const SCOPE_POLICIES_MAX: usize = 3;
@@ -42,7 +42,7 @@ pub struct ScopedSession {
 }
 
 pub(crate) fn get(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     GetScopedCredentials { policy, duration_secs, token_bytes_min }: &GetScopedCredentials,
 ) -> Result<ScopedSession, Error> {
@@ -78,7 +78,14 @@ pub(crate) fn get(
     }
     let minting = (session.issued, ctx.entropy, ctx.keys);
     Ok(ScopedSession {
-        credentials: mint_until(minting, ctx.caller.account, expires, claims, *token_bytes_min)?,
+        credentials: mint_until(
+            identity,
+            minting,
+            ctx.caller.account,
+            expires,
+            claims,
+            *token_bytes_min,
+        )?,
         arn: ctx.caller.arn(identity),
         user_id: ctx.caller.user_id(),
         policies,

@@ -13,11 +13,11 @@ use thiserror::Error as ThisError;
 use wire::v1;
 
 use crate::{
-    Ctx, Error, Identity, Principal,
+    Ctx, Error, Principal, Reader,
     authz::authorize::Extra,
+    call::writes::Writes,
     credentials::mfa_device::{SerialNumber, enabled_device, enabled_for, owners, use_code},
-    merge::footprint,
-    state::{Writes, entity::Entity, field::MFA_COUNTER},
+    state::{entity::Entity, field::MFA_COUNTER},
 };
 
 /// Why a code of an MFA device is refused.
@@ -78,7 +78,7 @@ pub(crate) enum Presence {
 impl SecondFactor {
     /// Takes a code: the factor, and the writes that use it up.
     pub(crate) fn take<C>(
-        identity: &Identity,
+        identity: &dyn Reader,
         ctx: &Ctx<'_>,
         WithCode { call: _, serial, code }: &WithCode<C>,
     ) -> Result<(Self, Writes), Error> {
@@ -96,7 +96,7 @@ impl SecondFactor {
         let device =
             enabled_device(identity, owner, serial).ok_or(Error::Mfa(MfaRefusal::Device))?;
         let used = use_code(identity, ctx, device, code).ok_or(Error::Mfa(MfaRefusal::Code))?;
-        footprint::note(|footprint| _ = footprint.markers.insert(device.id));
+        identity.with_footprint(|footprint| _ = footprint.markers.insert(device.id));
         let mut writes = Writes::new(account);
         writes.put(&MFA_COUNTER, device.id, &used);
         let factor = Self { account, device: device.id, user: owner.id, given: ctx.now };
@@ -125,7 +125,7 @@ impl SecondFactor {
         })
     }
 
-    fn presence(&self, identity: &Identity) -> Presence {
+    fn presence(&self, identity: &dyn Reader) -> Presence {
         let Self { account, device, user, given } = self;
         let device = Entity { account: *account, id: *device };
         if enabled_for(identity, device) == Some(*user) {
@@ -142,7 +142,7 @@ pub(crate) fn just_given() -> Extra {
 }
 
 /// Whether a session that was made so has a second factor.
-pub(crate) fn presence(identity: &Identity, factor: Option<&SecondFactor>) -> Presence {
+pub(crate) fn presence(identity: &dyn Reader, factor: Option<&SecondFactor>) -> Presence {
     factor.map_or(Presence::Absent, |factor| factor.presence(identity))
 }
 

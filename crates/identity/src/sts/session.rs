@@ -17,21 +17,21 @@ use model::{
 use policy::{ContextValue, Document, DocumentKind};
 use wire::v1;
 
+use super::{
+    assume_permission::permit_action,
+    origin, provider_claims,
+    second_factor::{self, Presence, SecondFactor, WithCode},
+    session_tags::{SessionTags, TRANSITIVE},
+    trust_policy::untrusted,
+};
 use crate::{
-    Authority, Caller, Ctx, EntityType, Error, Identity, KeyRing, Outcome, Principal, Quota, Reply,
+    Authority, Caller, Ctx, EntityType, Error, KeyRing, Outcome, Principal, Quota, Reader, Reply,
     Session,
     authority::{Needs, abridge, drop_grant, record_session},
     authz::authorize::{Extra, check_credential, denied, find_arn},
     credentials::credential::{fresh_secret, seal_claims},
     iam::{policy::PolicyArn, role::max_session_duration, tag::Tag},
     state::entity::Entity,
-    sts::{
-        assume_permission::permit_action,
-        origin, provider_claims,
-        second_factor::{self, Presence, SecondFactor, WithCode},
-        session_tags::{SessionTags, TRANSITIVE},
-        trust_policy::untrusted,
-    },
 };
 
 /// The longest session of a role that another role's session assumed, in seconds.
@@ -161,7 +161,7 @@ pub struct AssumedRole {
 
 /// AWS: `GetCallerIdentity` needs no permission, and cannot be denied.
 pub(crate) fn caller_identity(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     GetCallerIdentity: &GetCallerIdentity,
 ) -> Result<CallerIdentity, Error> {
@@ -175,7 +175,7 @@ pub(crate) fn caller_identity(
 
 /// AWS: `GetSessionToken` needs no permission, but long-term credentials.
 pub(crate) fn session_token(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     query: &GetSessionToken,
 ) -> Result<Credentials, Error> {
@@ -185,7 +185,7 @@ pub(crate) fn session_token(
 
 /// The same with a second factor.
 pub(crate) fn session_token_with_code(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     command: &WithCode<GetSessionToken>,
 ) -> Result<Outcome, Error> {
@@ -198,7 +198,7 @@ pub(crate) fn session_token_with_code(
 
 /// A session for long-term credentials, whose claims have what is proven besides.
 fn token(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     GetSessionToken { duration, token_bytes_min }: &GetSessionToken,
     proven: v1::SessionClaims,
@@ -214,7 +214,7 @@ fn token(
         authority: Authority::without_grant(identity).encode(),
         ..proven
     };
-    issue(ctx, ctx.caller.account, secs, claims, *token_bytes_min)
+    issue(identity, ctx, ctx.caller.account, secs, claims, *token_bytes_min)
 }
 
 /// Of a session that long-term credentials ask for: 12 h unless it says otherwise, and an hour at
@@ -229,17 +229,19 @@ pub(crate) fn long_duration(ctx: &Ctx<'_>, duration: Option<Duration<129_600>>) 
 
 /// Fills in account, key, secret and times, and seals. The token has so many bytes at least.
 pub(crate) fn issue(
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     account: AccountId,
     secs: u32,
     claims: v1::SessionClaims,
     token_bytes_min: usize,
 ) -> Result<Credentials, Error> {
-    mint((ctx.now, ctx.entropy, ctx.keys), account, secs, claims, token_bytes_min)
+    mint(identity, (ctx.now, ctx.entropy, ctx.keys), account, secs, claims, token_bytes_min)
 }
 
 /// [`issue`] as of some time, for whoever there is no caller of as well.
 pub(crate) fn mint(
+    identity: &dyn Reader,
     (now, entropy, keys): (Timestamp, &Entropy, &KeyRing),
     account: AccountId,
     secs: u32,
@@ -247,11 +249,12 @@ pub(crate) fn mint(
     token_bytes_min: usize,
 ) -> Result<Credentials, Error> {
     let expires = now.plus_ms(u64::from(secs) * 1000);
-    mint_until((now, entropy, keys), account, expires, claims, token_bytes_min)
+    mint_until(identity, (now, entropy, keys), account, expires, claims, token_bytes_min)
 }
 
 /// [`mint`] with an exact expiry, unless the sign-in or a needed grant ends earlier.
 pub(crate) fn mint_until(
+    identity: &dyn Reader,
     (now, entropy, keys): (Timestamp, &Entropy, &KeyRing),
     account: AccountId,
     expires: Timestamp,
@@ -280,7 +283,7 @@ pub(crate) fn mint_until(
         token = seal(&mut claims)?;
     }
     Quota::SessionTokenSize.allow(token.len())?;
-    crate::merge::footprint::note(|footprint| footprint.minted = Some(Box::new(claims)));
+    identity.with_footprint(|footprint| footprint.minted = Some(Box::new(claims)));
     Ok(Credentials {
         access_key_id: id,
         secret_access_key: secret,
@@ -290,7 +293,7 @@ pub(crate) fn mint_until(
 }
 
 pub(crate) fn assume_role(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     query: &AssumeRole,
 ) -> Result<AssumedRole, Error> {
@@ -301,7 +304,7 @@ pub(crate) fn assume_role(
 /// The same with a second factor, which the trust policy may ask for. AWS: the session itself does
 /// not have it ("Secure API access with MFA").
 pub(crate) fn assume_role_with_code(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     command: &WithCode<AssumeRole>,
 ) -> Result<Outcome, Error> {
@@ -312,7 +315,7 @@ pub(crate) fn assume_role_with_code(
     Ok(Outcome::written(writes, Reply::AssumeRole(assumed)))
 }
 
-fn check_may_assume(identity: &Identity, ctx: &Ctx<'_>) -> Result<(), Error> {
+fn check_may_assume(identity: &dyn Reader, ctx: &Ctx<'_>) -> Result<(), Error> {
     check_credential(identity, ctx)?;
     if ctx.caller.principal == Principal::Root {
         let message = "Roles may not be assumed by root accounts.".to_owned();
@@ -332,7 +335,7 @@ fn check_may_assume(identity: &Identity, ctx: &Ctx<'_>) -> Result<(), Error> {
 
 /// Returns a role's session. `factor` is the second factor that came with the call.
 fn assume(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     query: &AssumeRole,
     factor: Option<&SecondFactor>,
@@ -363,7 +366,7 @@ fn assume(
 /// Decides again the request that gave the caller the session `issued`. Returns `None` for
 /// a refusal, and otherwise the grants that the request needs.
 pub(crate) fn assumes_again(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     issued: &Caller,
     v1::grant::Role { external_id, mfa }: &v1::grant::Role,
@@ -393,7 +396,7 @@ pub(crate) fn assumes_again(
 
 impl Session {
     /// Returns true if the role allows a session of this length.
-    pub(super) fn fits(&self, identity: &Identity, role: Entity) -> bool {
+    pub(super) fn fits(&self, identity: &dyn Reader, role: Entity) -> bool {
         let secs = self.expires.since_ms(self.issued) / 1000;
         secs <= u64::from(max_session_duration(identity, role).secs())
     }
@@ -418,7 +421,7 @@ impl RoleSession<'_> {
     /// Gives it; its token says `more` besides.
     pub(crate) fn give(
         self,
-        identity: &Identity,
+        identity: &dyn Reader,
         minting: (Timestamp, &Entropy, &KeyRing),
         more: v1::SessionClaims,
     ) -> Result<AssumedRole, Error> {
@@ -457,7 +460,7 @@ impl RoleSession<'_> {
         let packed = |chars| chars * 100 / Quota::SessionPolicySize.max();
         let role_name = identity.face(role).name;
         Ok(AssumedRole {
-            credentials: mint(minting, role.account, secs, claims, token_bytes_min)?,
+            credentials: mint(identity, minting, role.account, secs, claims, token_bytes_min)?,
             arn: Arn::sts(role.account, format_args!("assumed-role/{role_name}/{name}")),
             assumed_role_id: format!("{}:{name}", role.id),
             packed_policy_size: policy_chars.map(packed),
@@ -467,7 +470,7 @@ impl RoleSession<'_> {
 }
 
 fn duration(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     query: &AssumeRole,
     role: Entity,
@@ -494,7 +497,7 @@ pub(crate) fn tag_claims(tags: &[Tag]) -> Vec<v1::Tag> {
 
 /// The unique ids of the managed policies that shall limit the session.
 pub(crate) fn session_policies(
-    identity: &Identity,
+    identity: &dyn Reader,
     arns: &[PolicyArn],
     account: AccountId,
 ) -> Result<Vec<UniqueId>, Error> {
@@ -522,7 +525,7 @@ fn source_identity(ctx: &Ctx<'_>, query: &AssumeRole) -> Option<String> {
 /// Lets the caller assume the role, tag the session and set its source identity, or refuses in a
 /// way that does not tell whether the role exists. Returns the role and the grants that it needed.
 fn permit(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     query: &AssumeRole,
     factor: &Extra,

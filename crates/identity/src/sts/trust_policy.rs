@@ -8,12 +8,12 @@ use model::UniqueId;
 use policy::{Decision, Document, Layer, Request, TrustCaller, evaluate_trust, keys_read};
 
 use crate::{
-    Ctx, Identity,
+    Ctx, Reader,
     authz::{
         authorize::{Extra, context},
         check::implicit,
     },
-    merge::record::note_trust,
+    call::decisions::note_trust,
     state::{entity::Entity, field::TRUST_POLICY, index::StoredDocument},
 };
 
@@ -26,7 +26,7 @@ pub(crate) struct TrustPolicy {
 
 impl TrustPolicy {
     /// Returns `None` if the policy may have been removed.
-    pub(crate) fn of(identity: &Identity, role: Entity) -> Option<Self> {
+    pub(crate) fn of(identity: &dyn Reader, role: Entity) -> Option<Self> {
         let sides = identity.document(&TRUST_POLICY, role, "");
         let sides: Vec<_> = sides.iter().map(Option::as_ref).collect::<Option<_>>()?;
         (!sides.is_empty()).then(|| Self::of_sides(&sides))
@@ -48,7 +48,7 @@ impl TrustPolicy {
 
 /// Returns the trust policy's decision on the caller.
 pub(super) fn trust(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     (action, resource): (&str, &str),
     role: Entity,

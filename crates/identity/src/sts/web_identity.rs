@@ -24,19 +24,19 @@ use wire::v1;
 
 pub(crate) use self::token::SESSION_NAME;
 pub use self::token::{KeySource, TokenClaims, VerifiedToken, Voucher, loopback_issuer};
+use super::{
+    AssumedRole,
+    federation::{self, Keys, RoleRequest, Unsigned, Vouched, account_of},
+    origin::OriginContext,
+    outbound_federation::is_own_issuer,
+    provider_claims::prefixes,
+};
 use crate::{
-    Accounts, Error, Identity, Read,
+    Accounts, Error, Reader,
     iam::oidc_provider::Thumbprint,
     state::{
         entity::Entity,
         field::{OIDC_CLIENT_ID, OIDC_THUMBPRINTS},
-    },
-    sts::{
-        AssumedRole,
-        federation::{self, Keys, RoleRequest, Unsigned, Vouched, account_of},
-        origin::OriginContext,
-        outbound_federation::is_own_issuer,
-        provider_claims::prefixes,
     },
 };
 
@@ -157,7 +157,7 @@ pub struct WebIdentitySession {
 /// # Errors
 /// [`TokenRefusal::NoProvider`].
 pub fn knows_issuer(
-    identity: &Identity,
+    identity: &dyn Reader,
     accounts: &Accounts,
     role: &Arn,
     claims: &TokenClaims,
@@ -171,7 +171,7 @@ pub fn knows_issuer(
 }
 
 fn find_provider(
-    identity: &Identity,
+    identity: &dyn Reader,
     accounts: &Accounts,
     role: &Arn,
     claims: &TokenClaims,
@@ -192,7 +192,7 @@ fn find_provider(
 /// trusted authority does, and are not looked at for others. Each side of them must; a list that
 /// nobody can read does for none.
 pub(crate) fn check_hosts(
-    identity: &Identity,
+    identity: &dyn Reader,
     provider: Entity,
     source: &KeySource,
 ) -> Result<(), TokenRefusal> {
@@ -208,11 +208,8 @@ pub(crate) fn check_hosts(
     let satisfies = |v1::Thumbprints { sha1 }: &v1::Thumbprints| {
         unknown.iter().all(|shown| shown.iter().any(|one| sha1.contains(&one.to_string())))
     };
-    let satisfied = match identity.read(&OIDC_THUMBPRINTS, provider) {
-        Read::Absent => false,
-        Read::Known(list) => satisfies(&list),
-        Read::Contested(sides) => sides.iter().all(|side| side.as_ref().is_some_and(satisfies)),
-    };
+    let lists = identity.narrow(&OIDC_THUMBPRINTS, provider);
+    let satisfied = lists.is_certain && lists.values.iter().all(satisfies);
     satisfied.then_some(()).ok_or(TokenRefusal::Thumbprint)
 }
 
@@ -223,7 +220,7 @@ const EMAIL: &str = "email";
 
 /// The condition keys that a session of an account's role may have by a provider of this kind.
 pub(crate) fn possible_keys(
-    identity: &Identity,
+    identity: &dyn Reader,
     account: AccountId,
 ) -> impl Iterator<Item = String> {
     let providers = identity.all(account, UniqueIdKind::OidcProvider);
@@ -258,7 +255,7 @@ fn subject_keys(claims: &TokenClaims, audience: &str) -> Keys {
 
 /// Returns the keys of all other claims. A claim is unknown if its key could be one of a service,
 /// or of another issuer, such as `HOST:8443/a:sub`.
-fn claim_keys(identity: &Identity, account: AccountId, claims: &TokenClaims) -> Keys {
+fn claim_keys(identity: &dyn Reader, account: AccountId, claims: &TokenClaims) -> Keys {
     let own = fold(claims.issuer.as_str()) + ":";
     if ["aws:", "iam:", "sts:"].contains(&own.as_str()) {
         return Vec::new();
@@ -283,7 +280,7 @@ fn claim_keys(identity: &Identity, account: AccountId, claims: &TokenClaims) -> 
 /// # Errors
 /// Each [`TokenRefusal`], and what is wrong with the session that is asked for.
 pub fn assume(
-    identity: &Identity,
+    identity: &dyn Reader,
     unsigned: &Unsigned<'_>,
     call: &AssumeRoleWithWebIdentity,
     token: &VerifiedToken,
@@ -302,7 +299,7 @@ pub fn assume(
 
 /// Assumes a role that trusts the issuer by the ARN of its provider.
 fn assume_registered(
-    identity: &Identity,
+    identity: &dyn Reader,
     unsigned: &Unsigned<'_>,
     AssumeRoleWithWebIdentity { wanted, session_name, token: _ }: &AssumeRoleWithWebIdentity,
     token: &VerifiedToken,
@@ -324,7 +321,7 @@ fn assume_registered(
 /// Returns the token's provider in the account of `arn`, if it trusts the token's keys and the
 /// token is in force.
 fn accepting_provider(
-    identity: &Identity,
+    identity: &dyn Reader,
     unsigned: &Unsigned<'_>,
     arn: &Arn,
     VerifiedToken { claims, source }: &VerifiedToken,
@@ -334,13 +331,13 @@ fn accepting_provider(
     claims.check_time(unsigned.now).map(|()| provider)
 }
 
-fn is_client(identity: &Identity, provider: Entity, client_id: &str) -> bool {
-    identity.read_of(&OIDC_CLIENT_ID, provider, client_id).must().is_some()
+fn is_client(identity: &dyn Reader, provider: Entity, client_id: &str) -> bool {
+    identity.narrow_of(&OIDC_CLIENT_ID, provider, client_id).is_some()
 }
 
 /// Returns a registered provider's statement, as a trust policy sees it.
 fn vouched<'a>(
-    identity: &Identity,
+    identity: &dyn Reader,
     (entity, arn): (Entity, &'a str),
     claims: &'a TokenClaims,
     audience: &'a str,
@@ -365,7 +362,7 @@ fn vouched<'a>(
 }
 
 fn origin_of(
-    identity: &Identity,
+    identity: &dyn Reader,
     provider: Entity,
     claims: &TokenClaims,
 ) -> Result<OriginContext, Error> {

@@ -7,19 +7,19 @@ use model::{Key, UniqueIdKind};
 use policy::{Document, DocumentKind, Principal};
 use wire::v1::{self, ImportMode};
 
-use super::{
-    bin::{Entry, Presence, name_in},
-    parts::{Fate, Part, slot},
-    step::{CREATE, Step},
-};
+use super::step::{CREATE, Step};
 use crate::{
     Error, Outcome, Reply,
     authority::revocation,
     directory::{UserKey, may_name_user},
+    facts::fact::Fact,
     iam::role::put_trust,
     import::{self, ImportEntity},
-    merge::fact::Fact,
-    state::{entity::Entity, field},
+    recycle_bin::{
+        entries::{Entry, Presence},
+        parts::{Fate, Part, slot},
+    },
+    state::{entity::Entity, field, index::bin_topics::name_in},
 };
 
 impl Step<'_> {

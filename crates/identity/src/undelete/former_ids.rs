@@ -9,9 +9,10 @@ use model::{KeyRef, UniqueId, UniqueIdKind};
 use policy::{Document, DocumentKind, Effect, Principal, RestrictedIds};
 use wire::v1;
 
-use super::{bin::Bin, parts::Part, step::Step};
+use super::step::Step;
 use crate::{
     authz::effective::PolicyRef,
+    recycle_bin::{entries::Bin, parts::Part},
     state::{
         entity::Entity,
         field::{self, AWS_POLICY, GUARD_RAIL, INLINE_POLICY, POLICY_VERSION, TRUST_POLICY},

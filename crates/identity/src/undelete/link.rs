@@ -6,19 +6,16 @@ use model::{GroupName, RoleName, UniqueId, UniqueIdKind, UserName};
 use policy::Effect;
 use wire::v1;
 
-use super::{
-    bin::{Presence, name_in},
-    parts::Part,
-    restrictions::trust_denies,
-    step::{LINK, Step},
-};
+use super::step::{LINK, Step};
 use crate::{
     Command, Error, Outcome, PolicyOwner as _, Quota,
     authz::authorize::demand_entity,
+    call::{reliance, writes::Writes},
     command::build::{Change, parse},
+    facts::fact::Fact,
     iam::{instance_profile::RoleInProfile, role::put_trust, timed::Link},
-    merge::{fact::Fact, reliance},
-    state::{Writes, entity::Entity, field},
+    recycle_bin::{entries::Presence, parts::Part, restrictions::trust_denies},
+    state::{entity::Entity, field, index::bin_topics::name_in},
 };
 
 impl Step<'_> {
@@ -120,7 +117,7 @@ impl Step<'_> {
             Some(UniqueIdKind::User) => UserName::ATTACHED_QUOTA,
             Some(UniqueIdKind::Group) => GroupName::ATTACHED_QUOTA,
             Some(UniqueIdKind::Role) => RoleName::ATTACHED_QUOTA,
-            _ => return Quota::RolesPerInstanceProfile.allow(parts.len()),
+            _ => return Ok(Quota::RolesPerInstanceProfile.allow(parts.len())?),
         };
         let quotas = [(&field::MEMBERSHIP, Quota::GroupsPerUser), (&field::ATTACHMENT, attached)];
         for (field, quota) in quotas {

@@ -6,14 +6,14 @@ use std::collections::BTreeSet;
 use model::{UniqueId, UniqueIdKind};
 use policy::Effect;
 
-use super::{
-    bin::{Bin, Presence, Topic},
-    parts::{DISMANTLING_MS_MAX, Fate, Part},
-    step::Step,
-};
+use super::step::Step;
 use crate::{
-    merge::fact::Fact,
-    state::{entity::Entity, field},
+    facts::fact::Fact,
+    recycle_bin::{
+        entries::{Bin, Presence},
+        parts::{DISMANTLING_MS_MAX, Fate, Part},
+    },
+    state::{entity::Entity, field, index::bin_topics::Topic},
 };
 
 /// Each neighbour takes at least two of a transaction's writes.

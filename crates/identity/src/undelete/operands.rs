@@ -5,14 +5,18 @@ use std::collections::BTreeSet;
 use model::{AccountId, UniqueId};
 use wire::{Message as _, v1};
 
-use super::bin::{Bin, Topic, any_member, name_in};
 use crate::{
-    Identity,
-    state::{entity::Entity, field::TRUST_POLICY},
+    Merged,
+    recycle_bin::entries::{Bin, any_member},
+    state::{
+        entity::Entity,
+        field::TRUST_POLICY,
+        index::bin_topics::{Topic, name_in},
+    },
 };
 
 /// Follows the removed links, the trust and the successors of the entity with this former id.
-pub(crate) fn of(identity: &Identity, account: AccountId, id: UniqueId) -> Vec<Entity> {
+pub(crate) fn of(identity: &dyn Merged, account: AccountId, id: UniqueId) -> Vec<Entity> {
     let (bin, mut found, mut next) = (Bin::new(identity, account), BTreeSet::new(), vec![id]);
     while let Some(id) = next.pop() {
         if !found.insert(id) {

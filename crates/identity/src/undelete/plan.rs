@@ -12,14 +12,21 @@ use model::{KeyRef, UniqueId, UniqueIdKind};
 use wire::v1;
 
 use super::{
-    Undelete,
-    bin::{self, Bin, Entry, Presence, Topic, any_member, by_name, name_in},
-    demand_reading,
+    Undelete, demand_reading,
     former_ids::Restriction,
-    record::KINDS,
     step::{CREATE, NONE, Step},
 };
-use crate::{Ctx, Error, Identity, Listing, Page, state::field::TRUST_POLICY};
+use crate::{
+    Ctx, Error, Listing, Merged, Page,
+    recycle_bin::{
+        entries::{self, Bin, Entry, Presence, any_member},
+        record::KINDS,
+    },
+    state::{
+        field::TRUST_POLICY,
+        index::bin_topics::{Topic, by_name, name_in},
+    },
+};
 
 /// The most earlier deletions of one name that a step lists.
 const NAMESAKES_MAX: usize = 10;
@@ -49,7 +56,7 @@ pub struct Planner {
 /// # Errors
 /// When the caller may not read the bin.
 pub fn list(
-    identity: &Identity,
+    identity: &dyn Merged,
     ctx: &Ctx<'_>,
     filter: &v1::DeletionFilter,
     page: &Page,
@@ -72,7 +79,7 @@ impl Planner {
     /// # Errors
     /// When the caller may not read the bin.
     pub fn new(
-        identity: &Identity,
+        identity: &dyn Merged,
         ctx: &Ctx<'_>,
         filter: &v1::DeletionFilter,
         force: bool,
@@ -104,7 +111,7 @@ impl Planner {
     }
 
     /// Plans one more step. Returns false once the plan is complete.
-    pub fn advance(&mut self, identity: &Identity, ctx: &Ctx<'_>) -> bool {
+    pub fn advance(&mut self, identity: &dyn Merged, ctx: &Ctx<'_>) -> bool {
         let next = self.deleted.pop().map(|id| (id, BTreeSet::new()));
         let Some((id, linked)) = next.or_else(|| self.holders.pop_first()) else { return false };
         let command = Undelete { linked, force: self.force, ..Undelete::new(id) };
@@ -194,10 +201,10 @@ fn deletions(
 ) -> impl Iterator<Item = (UniqueId, Rc<Entry>)> {
     let deleted = |key: &[u8]| {
         let KeyRef { id, qualifier, .. } = KeyRef::from_bytes(key).ok()?;
-        bin::written_ms(id).filter(|at_ms| at_ms >= since_ms)?;
+        entries::written_ms(id).filter(|at_ms| at_ms >= since_ms)?;
         qualifier.split_once(' ')?.0.parse().ok()
     };
-    let prefix = bin::prefix(bin.account);
+    let prefix = entries::prefix(bin.account);
     let ids: BTreeSet<UniqueId> =
         bin.identity.state().range(&prefix).filter_map(|(key, _)| deleted(&key)).collect();
     let wanted: BTreeSet<_> = entities.iter().map(|text| model::fold(text)).collect();

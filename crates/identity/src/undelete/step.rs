@@ -10,18 +10,18 @@ use model::{Timestamp, UniqueId};
 use sha2::{Digest as _, Sha256};
 use wire::v1::{self, BinCause};
 
-use super::{
-    bin::{self, Bin, Presence, Topic, any_member},
-    demand_reading,
-    former_ids::Restriction,
-    parts::{Fate, Part},
-    restrictions::trust_denies,
-};
+use super::{demand_reading, former_ids::Restriction};
 use crate::{
-    Ctx, Error, Identity, Outcome, Reply,
+    Ctx, Error, Merged, Outcome, Reply,
+    call::writes::Writes,
+    facts::fact::Fact,
     iam::timed::Link,
-    merge::{fact::Fact, footprint},
-    state::{Writes, entity::Entity, field},
+    recycle_bin::{
+        entries::{self, Bin, Presence, any_member},
+        parts::{Fate, Part},
+        restrictions::trust_denies,
+    },
+    state::{entity::Entity, field, index::bin_topics::Topic},
 };
 
 pub(super) const CREATE: &str = "create";
@@ -69,7 +69,7 @@ impl Undelete {
 /// # Errors
 /// When the caller may not read the bin.
 pub fn rehearse(
-    identity: &Identity,
+    identity: &dyn Merged,
     ctx: &Ctx<'_>,
     command: &Undelete,
 ) -> Result<v1::UndeleteStep, Error> {
@@ -78,7 +78,7 @@ pub fn rehearse(
 }
 
 pub(crate) fn undelete(
-    identity: &Identity,
+    identity: &dyn Merged,
     ctx: &Ctx<'_>,
     command: &Undelete,
 ) -> Result<Outcome, Error> {
@@ -95,7 +95,7 @@ pub(crate) fn undelete(
             true => step.depend_on(step.bin.addresses(command.id)),
             false => step.depend_on_restrictions(command.id),
         }
-        step.writes.include(bin::store(identity, ctx, &step.entry, ""));
+        step.writes.include(entries::store(identity, ctx, &step.entry, ""));
         writes = step.writes.finish();
     }
     Ok(Outcome::Write { writes, reply: Reply::Undelete(Box::new(step.shown)) })
@@ -213,7 +213,8 @@ impl<'a> Step<'a> {
             minutes => format!("{label} (removed {minutes} min before the deletion)"),
         }));
         if let Some(dot) = part.source().filter(|dot| !bin.identity.doubts().is_stable(dot)) {
-            footprint::note(|footprint| _ = footprint.sources.insert((dot.actor, dot.counter)));
+            bin.identity
+                .with_footprint(|footprint| _ = footprint.sources.insert((dot.actor, dot.counter)));
         }
         let Some(target) = part.target() else { return };
         self.shown.linked_arns.push(bin.arn(target));

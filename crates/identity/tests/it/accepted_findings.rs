@@ -4,8 +4,10 @@
 
 use identity::{
     Command,
-    iam::timed::GrantDuration,
-    reports::accepted::{self, AcceptFinding, FindingId},
+    iam::{
+        accepted_finding::{self, AcceptFinding, FindingId},
+        timed::GrantDuration,
+    },
 };
 
 use crate::{
@@ -22,7 +24,8 @@ const SETUP: &str = "root CreateUser ann
 #[test]
 fn an_acceptance_names_its_author_and_holds_until_its_end() {
     let mut history = after("ann AcceptFinding 1 600 known");
-    let all = accepted::current(&history.replicas[0].identity, name(ACCOUNT), history.now());
+    let all =
+        accepted_finding::current(&history.replicas[0].identity, name(ACCOUNT), history.now());
     assert_eq!(all["0000000000000001"].accepted_by, "arn:aws:iam::123456789012:user/ann");
     history.skip(599);
     assert_eq!(reasons(&history), "known");
@@ -133,7 +136,8 @@ fn after(steps: &str) -> History {
 /// Returns the reasons of the acceptances in force, on which both nodes agree.
 fn reasons(history: &History) -> String {
     let replicas = history.replicas.each_ref();
-    let [a, b] = replicas.map(|it| accepted::current(&it.identity, name(ACCOUNT), history.now()));
+    let [a, b] =
+        replicas.map(|it| accepted_finding::current(&it.identity, name(ACCOUNT), history.now()));
     assert_eq!(a, b);
     Vec::from_iter(a.into_values().map(|it| it.reason)).join(" ")
 }

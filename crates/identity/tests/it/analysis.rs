@@ -6,7 +6,7 @@ use expect_test::{Expect, expect};
 use identity::{
     Page, WhoCan,
     analysis::{Account, CHAIN_ROLES_MAX, Edit, FindingKind, Preview, PrincipalEffect, Reach},
-    merge::conflict::Resolve,
+    resolution::Resolve,
 };
 use policy::analysis::Analyzer;
 

@@ -6,7 +6,7 @@ use identity::{
         api_key::{self, PresentedKey},
         key_feed,
     },
-    reports::key_use::NoteKeyUse,
+    usage::key_use::NoteKeyUse,
 };
 use model::{Credential, UniqueId};
 

@@ -7,7 +7,7 @@ use std::{
     sync::{Arc, Mutex},
 };
 
-use identity::{Accounts, Identity, PolicySetInterner, Profile, ProfileCache};
+use identity::{Accounts, Identity, PolicySetInterner, Profile, ProfileCache, Reader};
 
 thread_local! {
     static IS_OFF: Cell<bool> = const { Cell::new(false) };
@@ -21,7 +21,7 @@ struct Cache(Mutex<BTreeMap<String, Arc<Profile>>>, Mutex<PolicySetInterner>);
 impl ProfileCache for Cache {
     fn profile(
         &self,
-        identity: &Identity,
+        identity: &dyn Reader,
         accounts: &Accounts,
         name: &str,
     ) -> Option<Arc<Profile>> {

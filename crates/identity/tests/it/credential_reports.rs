@@ -1,7 +1,7 @@
 //! Credential reports.
 
 use expect_test::expect;
-use identity::{Query, Reply, reports::credential_report as cr};
+use identity::{Query, Reply, usage::credential_report as cr};
 
 use crate::history::History;
 

@@ -4,8 +4,9 @@ mod profile;
 
 use identity::{
     Command, Ctx, Reply, ValidCaller,
-    directory::{self, GroupChange, Kind, Lookup, Provision, Subject, UserChange, group_name},
+    directory::{self, Kind, Lookup, Subject, group_name},
     iam::user_status::UserStatus::{self, Disabled, Enabled},
+    provisioning::{GroupChange, Provision, UserChange},
 };
 use model::{Entropy, UniqueId, UniqueIdKind};
 use wire::v1;

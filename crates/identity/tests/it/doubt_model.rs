@@ -7,10 +7,10 @@
 //! checks a node against the model.
 
 mod compare;
-#[path = "../../src/merge/fact.rs"]
+#[path = "../../src/facts/fact.rs"]
 mod fact;
 #[expect(dead_code, reason = "the model has no index")]
-#[path = "../../src/merge/marker.rs"]
+#[path = "../../src/facts/marker.rs"]
 mod marker;
 mod markers;
 mod recheck;

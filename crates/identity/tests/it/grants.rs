@@ -6,10 +6,10 @@ use identity::{
     Authority, Command, Error, Identity, Issue, ListByPath, Page, Query, Reply, ValidCaller,
     analysis::{Edit, Preview, PrincipalEffect},
     credentials::instance::{RegisterInstance, Status},
-    directory::{GroupChange, Provision},
     iam::timed::{self, Grant, GrantDuration, GrantFault, Subject},
     import::ImportEntity,
-    merge::conflict::Resolve,
+    provisioning::{GroupChange, Provision},
+    resolution::Resolve,
 };
 use model::{Timestamp, UniqueId, UniqueIdKind};
 use policy::analysis::Analyzer;

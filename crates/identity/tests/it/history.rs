@@ -24,11 +24,8 @@ use identity::{
     Organization, Outcome, Page, Prepared, Principal, Query, Reply, RequestContext, Session,
     authenticate_key, check,
     credentials::access_key::{AccessKey, Status},
-    execute,
-    merge::conflict::{
-        Choice, ConflictEntity, ResolutionOption, Resolve, Review, ReviewedWrite, Side,
-    },
-    query,
+    execute, query,
+    resolution::{Choice, ConflictEntity, ResolutionOption, Resolve, Review, ReviewedWrite, Side},
     sts::session_tags::SessionTags,
     verdict,
 };

@@ -1,7 +1,7 @@
 //! When access keys were last used.
 
 use expect_test::expect;
-use identity::reports::key_use::is_due;
+use identity::usage::key_use::is_due;
 use model::Timestamp;
 
 use crate::history::{ACCOUNT, BEGIN_SECS, History, check_history};

@@ -2,7 +2,7 @@
 
 use identity::{
     Command, Page, Query, Reply,
-    reports::{
+    usage::{
         last_accessed::{
             AccessedService, AccessingEntity, Generate, GetDetails, GetEntities, GrantingPolicy,
             Granularity, ListGranting, Report,

@@ -76,6 +76,8 @@ mod sessions;
 mod signing_certificates;
 mod simulate;
 mod ssh_public_keys;
+#[path = "../../../crdt/tests/it/steps.rs"]
+mod steps;
 mod survival;
 mod undelete;
 mod web_identity;

@@ -5,8 +5,9 @@ use std::collections::BTreeSet;
 use identity::{
     Command, Error, Reply,
     credentials::instance::{RegisterInstance, RevokeInstance},
-    directory::{GroupChange, Kind, Provision, Subject, UserChange},
+    directory::{Kind, Subject},
     iam::user_status::UserStatus,
+    provisioning::{GroupChange, Provision, UserChange},
 };
 use model::UniqueId;
 

@@ -2,7 +2,7 @@
 
 use identity::{
     Command, Page, Query, Reply,
-    reports::{
+    usage::{
         organization_access::{AccountsReport, Generate, Get, SortKey},
         service_access::{NoteServiceUses, SERVICES_MAX, ServiceUse},
     },

@@ -8,7 +8,7 @@ use identity::{
         ssh_public_key as ssh,
     },
     iam::tag as t,
-    reports::{credential_report as cr, key_use as ku},
+    usage::{credential_report as cr, key_use as ku},
 };
 
 use crate::parse::{made_id, name, optional_user, page, tags};

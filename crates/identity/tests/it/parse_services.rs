@@ -5,7 +5,7 @@
 use identity::{
     Command, Query,
     iam::{account_property as ap, role_template as rt, service_linked_role as sl},
-    reports::{last_accessed as la, organization_access as oa},
+    usage::{last_accessed as la, organization_access as oa},
 };
 
 use crate::{

@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 
 use crdt::{Dot, NodeId};
 use expect_test::{Expect, expect};
-use identity::merge::conflict::{Fate, Written};
+use identity::resolution::{Fate, Written};
 
 use crate::history::History;
 

@@ -7,8 +7,9 @@ mod former_ids;
 
 use identity::{
     Caller, Command, Ctx, Identity, Reply,
-    directory::{GroupChange, Kind, Provision, Subject},
-    merge::conflict::cause::Decision,
+    directory::{Kind, Subject},
+    provisioning::{GroupChange, Provision},
+    resolution::cause::Decision,
     undelete::{self, Planner, Undelete},
 };
 use model::{Entropy, Key, Timestamp, UniqueId};

@@ -23,7 +23,7 @@ use aws_api::{
     ApiError,
     sigv4::{AuthError, Scope, SignedRequest, SigningKey, day_number},
 };
-use identity::{Caller, SessionError, ValidCaller, reports::key_use::NoteKeyUse};
+use identity::{Caller, SessionError, ValidCaller, usage::key_use::NoteKeyUse};
 use model::{Credential, Timestamp};
 use node::Node;
 use quick_cache::{Weighter, sync::Cache};

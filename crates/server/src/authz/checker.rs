@@ -10,7 +10,7 @@ use aws_api::ApiError;
 use identity::{
     Caller, EntityType, Error, Profile, ValidCaller,
     authz::question::{Question, account_in},
-    reports::service_access::ServiceUse,
+    usage::service_access::ServiceUse,
 };
 use model::{AccountId, Credential, Timestamp, UniqueId};
 use node::Node;

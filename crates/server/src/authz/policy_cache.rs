@@ -8,7 +8,7 @@ use std::sync::{
     atomic::{AtomicU64, Ordering},
 };
 
-use identity::{Accounts, Identity, PolicySetInterner, Profile, ProfileCache};
+use identity::{Accounts, PolicySetInterner, Profile, ProfileCache, Reader};
 use policy::{Document, DocumentKind, ParseError};
 use prometheus_client::metrics::counter::Counter;
 use quick_cache::{Weighter, sync::Cache};
@@ -96,7 +96,7 @@ impl PolicyCache {
     /// Returns the principal with this ARN or unique id, if it exists.
     pub fn profile(
         &self,
-        identity: &Identity,
+        identity: &dyn Reader,
         accounts: &Accounts,
         name: &str,
     ) -> Option<Arc<Profile>> {
@@ -131,7 +131,7 @@ impl PolicyCache {
 impl ProfileCache for PolicyCache {
     fn profile(
         &self,
-        identity: &Identity,
+        identity: &dyn Reader,
         accounts: &Accounts,
         name: &str,
     ) -> Option<Arc<Profile>> {

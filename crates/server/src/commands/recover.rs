@@ -14,7 +14,7 @@ use std::{
 
 use clap::Args;
 use crdt::{Dot, Sibling, VersionVector, Write, advance, covers, lag};
-use identity::{Identity, merge::conflict::Review};
+use identity::{Identity, resolution::Review};
 use serde_json::{Value, json};
 use thiserror::Error;
 use wire::{
@@ -208,7 +208,7 @@ fn shown(identity: &Identity, transaction: &Transaction, request_id: Option<&str
     let Review { author, author_arn, credential, at, action, writes } =
         identity.review(transaction);
     let writes = writes.into_iter().map(|write| {
-        let identity::merge::conflict::ReviewedWrite { entity, field, value, document } = write;
+        let identity::resolution::ReviewedWrite { entity, field, value, document } = write;
         json!({
             "entity": entity.noun,
             "id": entity.id.to_string(),

@@ -8,7 +8,7 @@ pub(crate) mod messages;
 
 use identity::{
     Command, ConflictEvent, ConflictId, Listing, Page,
-    merge::conflict::{Choice, Conflict, Resolve},
+    resolution::{Choice, Conflict, Resolve},
 };
 use serde_json::json;
 use tokio::sync::broadcast::{Receiver, error::RecvError};

@@ -9,6 +9,7 @@ use std::collections::BTreeSet;
 use identity::{
     Command, Ctx, Identity,
     directory::{self, Entry, Kind, Lookup, Memberships, Subject},
+    provisioning::member_over_quota,
 };
 use model::{AccountId, UniqueId};
 use serde_json::Value;
@@ -115,8 +116,7 @@ impl DirectoryCalls {
         group: Option<UniqueId>,
         users: &BTreeSet<UniqueId>,
     ) -> Result<Option<(UniqueId, String)>, Error> {
-        self.read(|it, ctx| Ok(directory::member_over_quota(it, ctx.caller.account, group, users)))
-            .await
+        self.read(|it, ctx| Ok(member_over_quota(it, ctx.caller.account, group, users))).await
     }
 
     /// Reads an entry that this request has changed or tried to change. It checks no permission.

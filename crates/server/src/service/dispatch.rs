@@ -25,7 +25,7 @@ use aws_api::{
 };
 use identity::{
     Caller, Command, ConflictId, Issue, MfaRefusal, Query, Reply, RequestContext,
-    reports::credential_report::{Generated, Report},
+    usage::credential_report::{Generated, Report},
 };
 use model::AccountId;
 use node::{Refusal, Scope, WaitOutcome};

@@ -11,7 +11,7 @@ use identity::{
         probe::{self, Target},
         user_state::{self, UserState},
     },
-    reports::{api_key_use, credential_report},
+    usage::{api_key_use, credential_report},
 };
 use model::{Timestamp, UniqueId, UserName};
 use serde_json::{Value, json};

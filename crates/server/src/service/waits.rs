@@ -11,7 +11,7 @@ use std::{
 use crdt::{Dot, VersionVector, covers};
 use identity::{
     NameVerdict, NamesOf,
-    merge::conflict::{Fate, Survival, Written},
+    resolution::{Fate, Survival, Written},
 };
 use model::AccountId;
 use node::{Node, NodeState, NodeWait, Role, RosterEntry, Stage, TokenError, WaitOutcome};

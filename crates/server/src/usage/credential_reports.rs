@@ -11,7 +11,7 @@ use std::{
     sync::{Mutex, PoisonError},
 };
 
-use identity::reports::credential_report::CredentialReport;
+use identity::usage::credential_report::CredentialReport;
 use model::{AccountId, Timestamp};
 
 /// How long a report can be had. AWS: four hours.

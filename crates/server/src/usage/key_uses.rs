@@ -5,7 +5,7 @@
 use std::sync::Arc;
 
 use aws_api::sigv4::is_service;
-use identity::{Command, reports::key_use::NoteKeyUse};
+use identity::{Command, usage::key_use::NoteKeyUse};
 use model::AccountId;
 use wire::v1::{self, note_key_uses_request::Use};
 

@@ -14,7 +14,7 @@ use std::{
 
 use identity::{
     Caller, Command, Identity,
-    reports::service_access::{NoteServiceUses, ServiceUse, USES_MAX, is_due},
+    usage::service_access::{NoteServiceUses, ServiceUse, USES_MAX, is_due},
 };
 use model::{AccountId, Timestamp, UniqueId};
 use wire::v1;

@@ -56,7 +56,7 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     },
     Mutation {
         name: "of rivals the one of the first node has the name",
-        file: "crates/identity/src/merge/name_claims.rs",
+        file: "crates/identity/src/reader/names.rs",
         from: "(meta.hlc, dot.actor, dot.counter)",
         to: "(dot.actor, dot.counter)",
         caught_by: "-p identity --test it names::of_two_that_are_claimed",
@@ -85,15 +85,15 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     Mutation {
         name: "a device that may be another's counts",
         file: "crates/identity/src/credentials/mfa_device.rs",
-        from: "identity.read(&MFA_OWNER, device).must()?.text",
+        from: "identity.narrow(&MFA_OWNER, device)?.text",
         to: "identity.read(&MFA_OWNER, device).shown()?.text",
         caught_by: "-p identity --test it mfa_devices::of_a_device",
     },
     Mutation {
         name: "an identity provider's client id that may be gone counts",
         file: "crates/identity/src/sts/web_identity.rs",
-        from: "identity.read_of(&OIDC_CLIENT_ID, provider, client_id).must()",
-        to: "identity.read_of(&OIDC_CLIENT_ID, provider, client_id).shown()",
+        from: "identity.narrow_of(&OIDC_CLIENT_ID, provider, client_id)",
+        to: "identity.read_of(&OIDC_CLIENT_ID, provider, client_id).shown().cloned()",
         caught_by: "-p identity --test it web_identity::what_may_be_gone",
     },
     Mutation {
@@ -106,8 +106,8 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     Mutation {
         name: "of an identity provider's thumbprints one side's is enough",
         file: "crates/identity/src/sts/web_identity.rs",
-        from: "sides.iter().all(|side| side.as_ref().is_some_and(satisfies))",
-        to: "sides.iter().any(|side| side.as_ref().is_some_and(satisfies))",
+        from: "lists.values.iter().all(satisfies)",
+        to: "lists.values.iter().any(satisfies)",
         caught_by: "-p identity --test it web_identity::for_a_host_that_no_authority",
     },
     Mutation {
@@ -120,8 +120,8 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     Mutation {
         name: "a SAML provider's metadata count while they are contested",
         file: "crates/identity/src/sts/saml_assertion.rs",
-        from: "identity.read(&SAML_METADATA, provider).must()?.text",
-        to: "identity.read(&SAML_METADATA, provider).shown()?.text",
+        from: "identity.narrow(&SAML_METADATA, provider)?.text",
+        to: "identity.read(&SAML_METADATA, provider).shown()?.text.clone()",
         caught_by: "-p identity --test it saml_assertions::a_provider_that_may_be_gone",
     },
     Mutation {
@@ -147,15 +147,15 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     },
     Mutation {
         name: "prepared policies outlive what was decided about a name",
-        file: "crates/identity/src/merge/name_claims.rs",
-        from: "        for name in changed {\n            self.changes_mut().note_name(&name);\n",
+        file: "crates/identity/src/replicated/names.rs",
+        from: "        for name in changed {\n            self.contents.changes.note_name(&name);\n",
         to: "        for name in changed {\n",
         caught_by: "-p identity --test it names::what_was_prepared_falls_with_a_decision",
     },
     Mutation {
         name: "prepared policies outlive a snapshot that is joined",
-        file: "crates/identity/src/state/replicated.rs",
-        from: "let changes = changes.renewed();",
+        file: "crates/identity/src/replicated.rs",
+        from: "contents.changes = contents.changes.renewed();",
         to: "",
         caught_by: "-p identity --test it race::policies_that_were_prepared",
     },
@@ -175,7 +175,7 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     },
     Mutation {
         name: "a policy's version is made again once its removal is stable",
-        file: "crates/identity/src/state/replicated.rs",
+        file: "crates/identity/src/replicated.rs",
         from: "if tag == POLICY_VERSION.tag() { Fate::Keep }",
         to: "if tag == 0 { Fate::Keep }",
         caught_by: "-p identity --test it a_version_of_a_policy_is_never_another",
@@ -221,8 +221,8 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     Mutation {
         name: "a contested key authenticates",
         file: "crates/identity/src/credentials/credential.rs",
-        from: "let usable = record.must().is_some() && active && can_act;",
-        to: "let usable = record.is_possible() && can_act;",
+        from: "let usable = is_certain && active && can_act;",
+        to: "let usable = can_act;",
         caught_by: "-p identity --test it races::",
     },
     Mutation {
@@ -353,7 +353,7 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     },
     Mutation {
         name: "who settles a conflict is not asked for the right to",
-        file: "crates/identity/src/merge/conflict/ways/carry_out.rs",
+        file: "crates/identity/src/resolution/ways/carry_out.rs",
         from: "Way::Call(command) => command,",
         to: "Way::Call(command) => {
             let root = crate::Caller { principal: crate::Principal::Root, ..ctx.caller.clone() };
@@ -373,7 +373,7 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     },
     Mutation {
         name: "a conflict's id does not name its sides",
-        file: "crates/identity/src/merge/conflict/inbox.rs",
+        file: "crates/identity/src/merge/inbox.rs",
         from: "hash.part(&sibling.dot.counter.to_be_bytes());",
         to: "",
         caught_by: "-p identity --test it two_who_settle_one_conflict_differently_make_another",
@@ -387,14 +387,14 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     },
     Mutation {
         name: "indexes do not follow what is taken on",
-        file: "crates/identity/src/state/replicated.rs",
+        file: "crates/identity/src/replicated.rs",
         from: "self.view_again(keys, &mut renamed);",
         to: "self.view_again(keys.into_iter().take(0), &mut renamed);",
         caught_by: "-p identity --test it mend::",
     },
     Mutation {
         name: "who lost a name may use it",
-        file: "crates/identity/src/merge/name_claims.rs",
+        file: "crates/identity/src/reader/names.rs",
         from: "Some(holder) => holder != entity.id,",
         to: "Some(_) => false,",
         caught_by: "-p identity --test it names::the_first_that_is_decided",
@@ -402,8 +402,8 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     Mutation {
         name: "a token that may not have been sent lets a delegate in",
         file: "crates/identity/src/sts/delegation/found.rs",
-        from: "&& sides.contains(&None)",
-        to: "&& sides.is_empty()",
+        from: "sent.is_certain.then_some(())?;",
+        to: "",
         caught_by: "-p identity --test it delegation_races::what_a_merge",
     },
     Mutation {
@@ -478,7 +478,7 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     },
     Mutation {
         name: "what a role writes does not rest on who assumed it",
-        file: "crates/identity/src/merge/reliance.rs",
+        file: "crates/identity/src/call/reliance.rs",
         from: "given.chain(assumers).collect()",
         to: "given.chain(assumers.take(0)).collect()",
         caught_by: "-p identity --test it races::what_a_role_wrote",
@@ -499,7 +499,7 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     },
     Mutation {
         name: "a name is settled with another that was given at once",
-        file: "crates/identity/src/merge/name_claims.rs",
+        file: "crates/identity/src/replicated/names.rs",
         from: "claims.retain(|(_, dots)| dots.iter().any(|dot| covers(settled, dot)));",
         to: "claims.retain(|_| true);",
         caught_by: "-p identity --test it names::told::of_two_names_that_one",

@@ -28,7 +28,7 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     },
     Mutation {
         name: "derived authority: a write does not depend on its session's issue",
-        file: "crates/identity/src/merge/reliance.rs",
+        file: "crates/identity/src/call/reliance.rs",
         from: "relied.extend(issue.map(|record| said(author, Fact::IssuedAs(&record))));",
         to: "drop(issue);",
         caught_by: DERIVED,
@@ -49,21 +49,21 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     },
     Mutation {
         name: "derived authority: a cached session misses a doubt",
-        file: "crates/identity/src/state/replicated.rs",
+        file: "crates/identity/src/replicated.rs",
         from: "followers.changes.note_view(&key);",
         to: "followers.changes.note_view(&[]);",
         caught_by: DERIVED,
     },
     Mutation {
         name: "derived authority: a new account's key rests on nothing",
-        file: "crates/identity/src/credentials/first_key.rs",
+        file: "crates/identity/src/command/first_key.rs",
         from: "authority.vouch_for(identity, &mut writes);",
         to: "",
         caught_by: DERIVED,
     },
     Mutation {
         name: "derived authority: a confirmed root key rests on nothing",
-        file: "crates/identity/src/credentials/first_key.rs",
+        file: "crates/identity/src/command/first_key.rs",
         from: "creator.vouch_for(identity, writes);",
         to: "drop(creator);",
         caught_by: DERIVED,

@@ -28,7 +28,7 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     },
     Mutation {
         name: "grants: the last of two ends counts",
-        file: "crates/identity/src/iam/timed/link.rs",
+        file: "crates/identity/src/state/field/readings.rs",
         from: "side.ends_ms > 0).min_by_key",
         to: "side.ends_ms > 0).max_by_key",
         caught_by: GRANTS,

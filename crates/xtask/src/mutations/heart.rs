@@ -218,14 +218,14 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     },
     Mutation {
         name: "a session goes on writing about who is gone",
-        file: "crates/identity/src/merge/reliance.rs",
+        file: "crates/identity/src/call/reliance.rs",
         from: "said(author, Fact::RightsOf",
         to: "said(Entity { id, ..author }, Fact::RightsOf",
         caught_by: "-p identity --test it who_is_gone_is_forgotten_alike",
     },
     Mutation {
         name: "a session says nothing of an assumer that has not arrived",
-        file: "crates/identity/src/merge/reliance.rs",
+        file: "crates/identity/src/call/reliance.rs",
         from: "&session.assumers);",
         to: "&session.assumers)
             .filter(|(account, id)| identity.may_exist(Entity { account: *account, id: *id }));",

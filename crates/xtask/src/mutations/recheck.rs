@@ -43,9 +43,9 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     },
     Mutation {
         name: "recheck: a copy does not depend on the original",
-        file: "crates/identity/src/merge/footprint.rs",
-        from: "if MAY_COPY.get() {",
-        to: "if !MAY_COPY.get() {",
+        file: "crates/identity/src/facts/footprint.rs",
+        from: "if !self.is_only_looking.get() {",
+        to: "if self.is_only_looking.get() {",
         caught_by: HARMLESS,
     },
     Mutation {

@@ -14,17 +14,16 @@ use crate::{
         authorize::{Extra, demand},
         ways_in::WayIn,
     },
+    call::{rules::Parameters, writes::Writes},
     command::{
         build::{Change, parse},
-        choices::{self, Parameters},
+        choices,
     },
     iam::tag::Tag,
     open_session,
-    state::{
-        Draft, Writes,
-        entity::{self, Entity},
-        field::MFA_OWNER,
-    },
+    reader::entities,
+    replicated::Draft,
+    state::{entity::Entity, field::MFA_OWNER},
     sts::{self, session_tags::SessionTags},
 };
 
@@ -227,7 +226,7 @@ impl Call {
 /// Adds the MFA device that stands for each caller's own.
 pub(super) fn add_device(draft: &mut Draft) {
     let (mut writes, root) = (Writes::new(draft.operator.account), draft.operator.unique_id());
-    entity::create(&mut writes, device(), draft.now, device().as_str(), "/");
+    entities::create(&mut writes, device(), draft.now, device().as_str(), "/");
     writes.put(&MFA_OWNER, device(), &v1::Text { text: root.to_string() });
     draft.write(writes.finish());
 }

@@ -8,11 +8,11 @@ use wire::v1;
 
 use super::{
     call::{ADMINISTRATOR, BOUNDARY, Call, EVERYTHING, Move, Order, POLICY_KEY},
-    judge::{EDITING, GRANT, IMPORT, Worth},
+    judge::{GRANT, IMPORT, Worth},
     world::World,
 };
 use crate::{
-    Command,
+    ACTIONS, Command,
     analysis::edit::{new_version, spare_versions},
     authz::effective::{PolicyRef, group_layers},
     command::build::{Change, parse},
@@ -47,7 +47,7 @@ impl World<'_> {
         let (judge, identity) = (self.search.judge, &self.draft.identity);
         let (gains, trades, listed, has_grants) = Default::default();
         let mut moves = Grants { gains, trades, world: self, listed, has_grants };
-        if !self.may(&EDITING) {
+        if !self.may(&ACTIONS.powers.editing) {
             return moves;
         }
         moves.has_grants = self

@@ -21,16 +21,15 @@ use policy::{
 };
 
 use super::call::{ADDRESS, ADMINISTRATOR, Call, Order, POLICY_KEY};
-pub(super) use crate::authz::privileged::{EDITING, TAKING};
 use crate::{
-    COMMANDS,
+    ACTIONS, COMMANDS,
     analysis::{
         Step,
         probe::{Probe, limit_to},
         subject::{Subject, TAGS, Trust, USER_ID, documents},
     },
-    authz::{authorize::Extra, privileged::PREPARING, ways_in::WayIn},
-    command::rules::Demands,
+    authz::{authorize::Extra, ways_in::WayIn},
+    call::rules::Demands,
     import::LOAD_POLICIES,
 };
 
@@ -57,7 +56,14 @@ pub(super) type Actions = u128;
 /// The bit of each action, and its name in lower case.
 static BITS: LazyLock<BTreeMap<String, (Actions, String)>> = LazyLock::new(|| {
     let moves = COMMANDS.iter().filter(|row| row.is_move && row.demands != Demands::Others);
-    let lists = [ANY_ACTION, IMPORT, LOAD_POLICIES, &TAKING, &PREPARING, &EDITING];
+    let lists = [
+        ANY_ACTION,
+        IMPORT,
+        LOAD_POLICIES,
+        &ACTIONS.powers.taking,
+        &ACTIONS.powers.preparing,
+        &ACTIONS.powers.editing,
+    ];
     let others = lists.into_iter().flat_map(str::split_whitespace).map(str::to_owned);
     let all = BTreeSet::from_iter(moves.map(|row| row.policy_action()).chain(others));
     all.into_iter().zip(0..).map(|(it, index)| (it.clone(), (1 << index, fold(&it)))).collect()

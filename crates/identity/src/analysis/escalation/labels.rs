@@ -8,11 +8,10 @@ use policy::{Context, ContextValue, Statement};
 
 use super::{
     call::{BOUNDARY, Call, Move, Prize},
-    judge::EDITING,
     world::World,
 };
 use crate::{
-    analysis::subject::TAGS, authz::principal::tag_values, command::build::Change,
+    ACTIONS, analysis::subject::TAGS, authz::principal::tag_values, command::build::Change,
     state::entity::Entity,
 };
 
@@ -111,7 +110,11 @@ impl World<'_> {
                 .all(|own| own.subject.entity != *it || own.subject.is_role())
         };
         self.search.has_tags_in_patterns
-            || EDITING.split(' ').any(|action| !TAGGING.contains(action) && self.may(action))
+            || ACTIONS
+                .powers
+                .editing
+                .split(' ')
+                .any(|action| !TAGGING.contains(action) && self.may(action))
             || self.search.pools.iter().any(|pool| self.victims(pool).iter().any(is_new))
     }
 
@@ -207,7 +210,7 @@ impl World<'_> {
             TagSets::from_iter(RESOURCE_TAGS.iter().flat_map(|it| self.tag_sets(all, it, required)))
         };
         let (mut statements, editing) =
-            (self.statements(), model::fold(&EDITING) + " sts:tagsession");
+            (self.statements(), model::fold(&ACTIONS.powers.editing) + " sts:tagsession");
         statements.retain(|(it, _)| it.read_keys().any(is_label));
         let of_others = of_resources(&statements);
         // The statements about takeovers do not matter for an actor or a policy.
@@ -245,7 +248,7 @@ impl World<'_> {
     pub(super) fn may_empower_others(&self) -> bool {
         let is_own =
             |it: &Entity| self.progress.origins.contains(&(Prize::Principal(*it), Vec::new()));
-        EDITING.split(' ').filter(|action| self.may(action)).any(|action| {
+        ACTIONS.powers.editing.split(' ').filter(|action| self.may(action)).any(|action| {
             let is_label = TAGGING.contains(action) || action == "iam:UpdateUser";
             !is_label || !self.targets(action).iter().all(is_own)
         })

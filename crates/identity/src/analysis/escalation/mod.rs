@@ -25,18 +25,13 @@ use std::{
 use policy::{Context, Statement};
 use sha2::{Digest as _, Sha256};
 
-use self::{
-    call::Move,
-    judge::{EDITING, TAKING, actions},
-    pool::Pool,
-    world::World,
-};
+use self::{call::Move, judge::actions, pool::Pool, world::World};
 pub(super) use self::{cause::canonical, judge::Judge};
 use super::{
     Account, Step,
     subject::{Subject, TAGS},
 };
-use crate::state::entity::Entity;
+use crate::{ACTIONS, state::entity::Entity};
 
 /// The most principals that one path takes over in a row.
 const TAKEOVERS_MAX: usize = 6;
@@ -70,8 +65,10 @@ impl<'a> Search<'a> {
         let all = account.principals.iter();
         let administrators: BTreeMap<_, _> =
             all.clone().filter_map(|it| Some((it.entity, judge.administers(it)?))).collect();
-        let (editing, taking) =
-            (actions(&EDITING), Vec::from_iter(TAKING.split(' ').map(|it| (it, actions(it)))));
+        let (editing, taking) = (
+            actions(&ACTIONS.powers.editing),
+            Vec::from_iter(ACTIONS.powers.taking.split(' ').map(|it| (it, actions(it)))),
+        );
         let (mut frontier, mut rest): (Vec<_>, Vec<_>) =
             (all.clone().map(|it| (it, judge.powers(it))))
                 .partition(|(_, powers)| powers.iter().any(|(own, _)| own & editing != 0));

@@ -8,13 +8,12 @@ use serde_json::json;
 
 use super::{
     call::{Call, Move, Order, Prize, SESSION_NAME},
-    judge::TAKING,
     labels::{filled, last_part, tags_among},
     pool::Pool,
     world::World,
 };
 use crate::{
-    Command, Password,
+    ACTIONS, Command, Password,
     analysis::{
         probe::ASSUME,
         subject::{Subject, TAGS, USER_ID},
@@ -67,7 +66,9 @@ impl World<'_> {
         let own =
             self.progress.actors.iter().filter_map(|it| pool.trusting.get(&it.subject.entity.id));
         let federated = self.may(FORGING).then(|| pool.matching("iam:PassRole", "*").to_vec());
-        let actions = TAKING
+        let actions = ACTIONS
+            .powers
+            .taking
             .split(' ')
             .filter(|it| *it != "iam:PassRole" || self.may("iam:RegisterInstance"));
         let allowed = actions.flat_map(|action| self.targets_in(pool, action));

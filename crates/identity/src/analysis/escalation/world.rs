@@ -25,8 +25,8 @@ use crate::{
     },
     authz::{privileged, ways_in::WayIn},
     command::choices,
+    replicated::Draft,
     state::{
-        Draft,
         entity::Entity,
         field::{self, TRUST_POLICY},
     },

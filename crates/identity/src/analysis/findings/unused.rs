@@ -13,14 +13,12 @@ use policy::Document;
 
 use super::{Finding, FindingKind, Severity};
 use crate::{
-    Identity,
+    Reader,
     analysis::subject::Subject,
     platform,
-    reports::{
-        compliance::{Inventory, days},
-        service_access::{self, KNOWN_ACTIONS_MAX, SERVICES_MAX},
-    },
+    reports::compliance::{Inventory, days},
     state::entity::Entity,
+    usage::service_access::{self, KNOWN_ACTIONS_MAX, SERVICES_MAX},
 };
 
 /// The longest period, in days.
@@ -44,7 +42,7 @@ type Services = (Vec<String>, BTreeSet<String>);
 
 impl Usage {
     pub(crate) fn new(
-        identity: &Identity,
+        identity: &dyn Reader,
         (account, now): (AccountId, Timestamp),
         days: u32,
     ) -> Self {
@@ -54,7 +52,7 @@ impl Usage {
         usage
     }
 
-    pub(in crate::analysis) fn read(&mut self, identity: &Identity, subject: &Subject) {
+    pub(in crate::analysis) fn read(&mut self, identity: &dyn Reader, subject: &Subject) {
         let Subject { entity, arn, .. } = subject;
         if !subject.is_role() {
             self.read_credentials(identity, *entity, arn);
@@ -102,7 +100,7 @@ impl Usage {
         found
     }
 
-    fn read_credentials(&mut self, identity: &Identity, owner: Entity, arn: &Arn) {
+    fn read_credentials(&mut self, identity: &dyn Reader, owner: Entity, arn: &Arn) {
         for (id, summary) in
             Inventory::idle_credentials(identity, owner, arn, (self.now, self.days))
         {

@@ -8,9 +8,9 @@ use model::{AccountId, Arn, UniqueIdKind};
 use policy::{Document, Privilege, Source, SourceLabel};
 use serde_json::json;
 
-use super::{GUARDED, KEY, own_powers, reached_unless_privileged, trusted};
+use super::{KEY, own_powers, reached_unless_privileged, trusted};
 use crate::{
-    Identity,
+    Reader,
     authz::{
         authorize::find_arn,
         effective::{Applies, over_grant_ends},
@@ -25,11 +25,11 @@ pub(crate) fn is_read_by(document: &Document) -> bool {
 
 /// Returns the `given` keys of a question, after the key of its call if that has one.
 pub(crate) fn with_key(
-    identity: &Identity,
+    identity: &dyn Reader,
     (account, action, resource): (AccountId, &str, &str),
     given: &[(String, Vec<String>)],
 ) -> Vec<(String, Vec<String>)> {
-    let is_guarded = GUARDED.iter().any(|it| it.eq_ignore_ascii_case(action));
+    let is_guarded = identity.actions().guarded.iter().any(|it| it.eq_ignore_ascii_case(action));
     let found = resource.parse().ok().filter(|_| is_guarded).and_then(|it| find_arn(identity, &it));
     let user = found.map(|(user, _)| user).filter(|it| it.account == account && is_user(*it));
     let own = user.map(|user| (KEY.to_owned(), vec![is_privileged(identity, user).to_string()]));
@@ -38,7 +38,7 @@ pub(crate) fn with_key(
 
 /// Returns a boundary that allows a call on a user only with the key's real value. Returns `None`
 /// if the privileged users do not fit into one document.
-pub(crate) fn limit(identity: &Identity, account: AccountId) -> Option<Source> {
+pub(crate) fn limit(identity: &dyn Reader, account: AccountId) -> Option<Source> {
     let users = identity.all(account, UniqueIdKind::User).map(|(_, user)| user);
     let arns = users.filter(|it| is_privileged(identity, *it)).map(|it| identity.face(it).arn);
     let escape = |c| if "*?$".contains(c) { format!("${{{c}}}") } else { String::from(c) };
@@ -46,7 +46,7 @@ pub(crate) fn limit(identity: &Identity, account: AccountId) -> Option<Source> {
     let arns = Vec::from_iter(arns.map(|it| String::from_iter(it.as_str().chars().map(escape))));
     let unless = |element: &str, value: &str| {
         let condition = json!({ "StringNotEquals": { KEY: value } });
-        json!({ "Effect": "Deny", "Action": GUARDED, element: arns, "Condition": condition })
+        json!({ "Effect": "Deny", "Action": identity.actions().guarded, element: arns, "Condition": condition })
     };
     let named = Privilege::SERVICES.map(|service| format!("{service}:*"));
     let actions = [&named[..], &["*".to_owned()]].concat();
@@ -61,7 +61,7 @@ pub(crate) fn limit(identity: &Identity, account: AccountId) -> Option<Source> {
 }
 
 /// Returns false if a change of this user or role alone changes the key of no user.
-pub(crate) fn may_differ(states @ [before, _]: [&Identity; 2], entity: Entity) -> bool {
+pub(crate) fn may_differ(states @ [before, _]: [&dyn Reader; 2], entity: Entity) -> bool {
     let admitted = states.map(|identity| {
         let sides = identity.document(&TRUST_POLICY, entity, "").iter().flatten();
         Vec::from_iter(sides.flat_map(|it| trusted(entity.account, &it.document, &it.message)))
@@ -79,7 +79,7 @@ pub(crate) fn may_differ(states @ [before, _]: [&Identity; 2], entity: Entity) -
 
 /// Returns each way in which a user's key differs before and after a change, and whether it does
 /// so only after a grant has ended.
-pub(crate) fn changes(states: [&Identity; 2], user: Entity) -> Vec<([bool; 2], bool)> {
+pub(crate) fn changes(states: [&dyn Reader; 2], user: Entity) -> Vec<([bool; 2], bool)> {
     let values = over_grant_ends(|grants| {
         states.map(|identity| reached_unless_privileged(identity, user, grants).is_none())
     });
@@ -87,7 +87,7 @@ pub(crate) fn changes(states: [&Identity; 2], user: Entity) -> Vec<([bool; 2], b
     [[true, false], [false, true]].into_iter().filter_map(first).collect()
 }
 
-fn is_privileged(identity: &Identity, user: Entity) -> bool {
+fn is_privileged(identity: &dyn Reader, user: Entity) -> bool {
     reached_unless_privileged(identity, user, &mut |_, _| Applies::Whole).is_none()
 }
 

@@ -13,7 +13,7 @@ use policy::{
 
 use super::{Question, is_of_credential};
 use crate::{
-    Identity, Profile,
+    Profile, Reader,
     authz::{
         check::{Asked, implicit},
         effective::{everything, layers},
@@ -27,7 +27,7 @@ const STEPS_MAX: u64 = 1 << 18;
 impl Question<'_> {
     /// Allows a principal that can act, unless it is denied every request to the service of the
     /// question's action.
-    pub fn admission(&self, identity: &Identity, profile: &Profile) -> Verdict {
+    pub fn admission(&self, identity: &dyn Reader, profile: &Profile) -> Verdict {
         let asked = profile.asked();
         if !profile.can_act {
             return implicit(Layer::Identity).verdict;
@@ -49,7 +49,7 @@ impl Question<'_> {
     /// As [`Self::lacked_keys`], without the keys that only a later check of the caller can give.
     pub fn keys_lacked_for_admission(
         &self,
-        identity: &Identity,
+        identity: &dyn Reader,
         profile: &Profile,
     ) -> BTreeSet<String> {
         let mut keys = self.lacked_keys(identity, profile);
@@ -58,7 +58,7 @@ impl Question<'_> {
     }
 
     /// Returns true if no `Deny` covers some action of the service on some row.
-    fn escapes_denies(&self, identity: &Identity, asked: &Asked) -> bool {
+    fn escapes_denies(&self, identity: &dyn Reader, asked: &Asked) -> bool {
         let Some(own) = layers(identity, &asked.caller, self.now) else { return false };
         let service = self.action.split(':').next().unwrap_or_default();
         let statements =

@@ -14,7 +14,7 @@ use policy::{
 
 use super::{Question, is_vouched_by_name};
 use crate::{
-    Identity, Profile,
+    Profile, Reader,
     authz::{
         effective::layers,
         node_keys::{VIA_SERVICE, is_node_key},
@@ -62,7 +62,7 @@ impl Question<'_> {
     /// Returns the context to which the keys of the question and of the principal are added.
     pub(super) fn empty_context(
         &self,
-        identity: &Identity,
+        identity: &dyn Reader,
         account: AccountId,
         needed: Needed<'_>,
     ) -> Context {
@@ -101,7 +101,7 @@ impl Question<'_> {
     }
 
     /// Returns the unknown keys, in lower case, whose values could turn a denial into an allow.
-    pub fn lacked_keys(&self, identity: &Identity, profile: &Profile) -> BTreeSet<String> {
+    pub fn lacked_keys(&self, identity: &dyn Reader, profile: &Profile) -> BTreeSet<String> {
         let is_given = |key: &String| {
             let mut given = self.context.iter().filter(|(_, values)| !values.is_empty());
             given.any(|(own, _)| own.eq_ignore_ascii_case(key))
@@ -122,7 +122,7 @@ impl Question<'_> {
     /// As [`Self::lacked_keys`], for any of the rows of a plan.
     pub fn keys_lacked_by(
         &self,
-        identity: &Identity,
+        identity: &dyn Reader,
         profile: &Profile,
         rows: &Rows,
     ) -> BTreeSet<String> {

@@ -11,7 +11,7 @@ use policy::{
 
 use super::{Question, is_of_credential, is_of_principal};
 use crate::{
-    Identity, Profile,
+    Profile, Reader,
     authz::{
         check::Asked,
         effective::{everything, layers},
@@ -29,7 +29,7 @@ impl Question<'_> {
     /// When no filter is exact.
     pub fn plan(
         &self,
-        identity: &Identity,
+        identity: &dyn Reader,
         profile: &Profile,
         mut rows: Rows,
     ) -> Result<Filter, PlanError> {
@@ -74,7 +74,7 @@ impl Question<'_> {
     /// Returns the keys that are equal for all rows.
     pub(super) fn shared_context(
         &self,
-        identity: &Identity,
+        identity: &dyn Reader,
         asked: &Asked,
         rows: &Rows,
     ) -> Context {

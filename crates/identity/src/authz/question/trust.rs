@@ -11,7 +11,7 @@ use policy::{
 
 use super::Question;
 use crate::{
-    Identity, Principal,
+    Principal, Reader,
     authz::{
         authorize::find_arn,
         check::{Asked, implicit},
@@ -30,7 +30,7 @@ impl Question<'_> {
     /// Returns the decision, unless the principal's `own` policies alone give it.
     pub(super) fn decide_by_trust(
         &self,
-        identity: &Identity,
+        identity: &dyn Reader,
         asked: &Asked,
         own: &Layers,
         request: &Request<'_>,
@@ -62,7 +62,7 @@ impl Question<'_> {
     }
 
     /// The node has the role's tags, so the question need not give them.
-    pub(super) fn insert_role_tags(&self, context: &mut Context, identity: &Identity) {
+    pub(super) fn insert_role_tags(&self, context: &mut Context, identity: &dyn Reader) {
         let Some(role) = self.role(identity) else { return };
         for prefix in ["aws:ResourceTag/", "iam:ResourceTag/"] {
             context.insert_unknown_under(prefix);
@@ -74,7 +74,7 @@ impl Question<'_> {
     /// Returns the trust policy of a role of the principal's account, to find its condition keys.
     pub(super) fn trust_layer(
         &self,
-        identity: &Identity,
+        identity: &dyn Reader,
         asked: &Asked,
         context: &Context,
     ) -> Option<ResourceLayer> {
@@ -84,13 +84,13 @@ impl Question<'_> {
         Some(ResourceLayer { sources, bindings, ..self.resource_side(identity, asked, context) })
     }
 
-    fn role(&self, identity: &Identity) -> Option<Entity> {
+    fn role(&self, identity: &dyn Reader) -> Option<Entity> {
         let (role, session) = find_arn(identity, &self.resource.parse().ok()?)?;
         let is_role = session.is_none() && role.id.kind() == Some(UniqueIdKind::Role);
         (is_role && identity.can_act(role)).then_some(role)
     }
 
-    fn trust_caller(&self, identity: &Identity, asked: &Asked) -> TrustCaller {
+    fn trust_caller(&self, identity: &dyn Reader, asked: &Asked) -> TrustCaller {
         let caller = self.caller().unwrap_or(&asked.caller);
         let own = caller.entity().map(|entity| identity.arns(entity)).unwrap_or_default();
         let mut arns: Vec<String> = own.iter().map(Arn::to_string).collect();

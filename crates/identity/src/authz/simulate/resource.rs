@@ -13,7 +13,7 @@ use policy::{
 
 use super::{Simulation, Subject, read};
 use crate::{
-    Ctx, Error, Identity, SimulationFault,
+    Ctx, Error, Reader, SimulationFault,
     authz::{
         authorize::{demand_entity, find_arn},
         check::has_issue_time,
@@ -24,7 +24,7 @@ use crate::{
 
 /// Returns the layer for the simulated caller. Without a caller, ownership does not apply.
 pub(super) fn resource_layer(
-    identity: &Identity,
+    identity: &dyn Reader,
     subject: &Subject,
     simulation: &Simulation,
     layers: &Layers,
@@ -73,7 +73,7 @@ pub(super) fn resource_layer(
 pub(super) struct StoredTrust(BTreeMap<String, TrustPolicy>);
 
 impl StoredTrust {
-    pub(super) fn read(identity: &Identity, ctx: &Ctx<'_>, simulation: &Simulation) -> Self {
+    pub(super) fn read(identity: &dyn Reader, ctx: &Ctx<'_>, simulation: &Simulation) -> Self {
         let Simulation { actions, resources, caller, resource_policy, .. } = simulation;
         let read = |resource: &String| {
             let (role, _) = find_arn(identity, &resource.parse().ok()?).filter(|(role, _)| {

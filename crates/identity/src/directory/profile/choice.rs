@@ -5,21 +5,18 @@
 use model::{Key, UniqueIdKind};
 use wire::{Message as _, v1};
 
-use super::{
-    Identifier, combined,
-    write::{put_identifier, remove_attribute},
-};
+use super::{Identifier, combined, put_identifier, remove_attribute};
 use crate::{
-    Identity,
+    Reader,
+    call::writes::Writes,
     state::{
-        Writes,
         entity::Entity,
         field::{DIRECTORY_ATTRIBUTE, DIRECTORY_PROFILE},
     },
 };
 
 /// Returns true for a slot of identifiers whose conflict refuses no token.
-pub(crate) fn withholds_nothing(identity: &Identity, key: &Key) -> bool {
+pub(crate) fn withholds_nothing(identity: &dyn Reader, key: &Key) -> bool {
     let entity = Entity { account: key.account, id: key.id };
     let is_open = |it: Identifier| {
         key.id.kind() == Some(UniqueIdKind::User) && it.texts(identity, entity).len() > 1
@@ -32,7 +29,7 @@ pub(crate) fn withholds_nothing(identity: &Identity, key: &Key) -> bool {
 }
 
 /// Describes a side of the combined profile, with the identifiers that have replaced its own.
-pub(crate) fn side_in_words(identity: &Identity, entity: Entity, bytes: &[u8]) -> Option<String> {
+pub(crate) fn side_in_words(identity: &dyn Reader, entity: Entity, bytes: &[u8]) -> Option<String> {
     let profile = v1::DirectoryProfile::decode(bytes).ok()?;
     let [external_id, name] = Identifier::ALL.map(|it| {
         let (old, mut newer) = (it.of(&profile), it.sides(identity, entity).into_iter().flatten());
@@ -43,7 +40,7 @@ pub(crate) fn side_in_words(identity: &Identity, entity: Entity, bytes: &[u8]) -
 
 /// Adds the writes that make a choice take effect. It ignores the slots of other fields.
 pub(crate) fn complete_choice(
-    identity: &Identity,
+    identity: &dyn Reader,
     writes: &mut Writes,
     key: &Key,
     chosen: Option<&[u8]>,

@@ -10,7 +10,7 @@ use wire::v1;
 
 use super::{GRANT, list, stored};
 use crate::{
-    Ctx, Error, Identity, Principal,
+    Ctx, Error, Principal, Reader,
     authz::{
         access::caller_of,
         authorize::{Extra, context, demand, demand_entity},
@@ -32,7 +32,7 @@ const MFA: [(&str, &str); 2] =
 /// # Errors
 /// As [`list`].
 pub fn details(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     filter: &v1::ListAccessRequestsRequest,
 ) -> Result<Option<v1::AccessRequestDetails>, Error> {
@@ -61,7 +61,7 @@ pub fn details(
 }
 
 pub(super) fn access_of(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     request: &stored::Request,
 ) -> GroupAccess {
@@ -72,7 +72,7 @@ pub(super) fn access_of(
 
 /// Decides each principal's approval with MFA, for the requested time or the shortest. An approver
 /// by a built-in policy is an administrator, and comes last.
-fn approvers(identity: &Identity, ctx: &Ctx<'_>, request: &stored::Request) -> Vec<String> {
+fn approvers(identity: &dyn Reader, ctx: &Ctx<'_>, request: &stored::Request) -> Vec<String> {
     let account = request.user.account;
     let approver = |id| {
         let caller = &caller_of(account, principal_of(id)?);

@@ -8,46 +8,49 @@ use wire::v1;
 
 use super::{Decision, arn};
 use crate::{
-    Authority, Caller, Ctx, Error, Identity, Read, SelfServiceFault,
+    Authority, Caller, Ctx, Error, Reader, SelfServiceFault,
     authority::{federated_names, revocation::subject_of},
     directory::profile,
-    iam::{
-        group,
-        timed::{Term, term},
+    iam::group,
+    state::{
+        entity::Entity,
+        field::{
+            ACCESS_REQUEST,
+            readings::{Term, Versions},
+        },
     },
-    state::{entity::Entity, field::ACCESS_REQUEST},
 };
 
-pub(super) const PENDING: &str = "pending";
-pub(super) const APPROVED: &str = "approved";
+pub(crate) const PENDING: &str = "pending";
+pub(crate) const APPROVED: &str = "approved";
 pub(super) const DENIED: &str = "denied";
 pub(super) const CANCELLED: &str = "cancelled";
 
-pub(super) struct Request {
-    pub(super) user: Entity,
-    pub(super) group: Entity,
-    pub(super) authority: Vec<u8>,
-    pub(super) shown: v1::AccessRequest,
+pub(crate) struct Request {
+    pub(crate) user: Entity,
+    pub(crate) group: Entity,
+    pub(crate) authority: Vec<u8>,
+    pub(crate) shown: v1::AccessRequest,
 }
 
 /// Returns the requests of the caller's account, the oldest first, before [`Request::current`].
-pub(super) fn all(identity: &Identity, ctx: &Ctx<'_>) -> Vec<Request> {
-    let slots = identity.read_all(&ACCESS_REQUEST, root(ctx));
+pub(super) fn all(identity: &dyn Reader, ctx: &Ctx<'_>) -> Vec<Request> {
+    let slots = identity.narrow_all(&ACCESS_REQUEST, root(ctx));
     let mut all = Vec::from_iter(slots.iter().filter_map(|(id, it)| read(ctx, id, it)));
     all.sort_by_key(|request| request.shown.created_ms);
     all
 }
 
 /// Finds a request by its id or ARN.
-pub(super) fn find(identity: &Identity, ctx: &Ctx<'_>, id: &str) -> Result<Request, Error> {
+pub(crate) fn find(identity: &dyn Reader, ctx: &Ctx<'_>, id: &str) -> Result<Request, Error> {
     let id = id.strip_prefix(&arn(ctx.caller.account, "")).unwrap_or(id);
-    let sides = identity.read_of(&ACCESS_REQUEST, root(ctx), id);
+    let sides = identity.narrow_of(&ACCESS_REQUEST, root(ctx), id);
     Ok(read(ctx, id, &sides).ok_or(SelfServiceFault::NoSuchRequest)?.current(identity))
 }
 
 impl Request {
     /// Applies the later changes of the user and the group. An approver must see their new names.
-    pub(super) fn current(mut self, identity: &Identity) -> Self {
+    pub(super) fn current(mut self, identity: &dyn Reader) -> Self {
         for (entity, arn) in
             [(self.user, &mut self.shown.user), (self.group, &mut self.shown.group)]
         {
@@ -68,7 +71,8 @@ impl Request {
             "void".clone_into(&mut self.shown.status);
         }
         let membership = group::link(self.user, self.group).read(identity);
-        if !matches!(term(&membership), Term::Until(it) if it.ends_ms == self.shown.grant_ends_ms) {
+        if !matches!(Term::of(&membership), Term::Until(it) if it.ends_ms == self.shown.grant_ends_ms)
+        {
             self.shown.grant_ends_ms = 0;
         }
         self
@@ -80,7 +84,7 @@ impl Request {
 
     /// Returns true if the caller may be the requester: the user, a session that the user started,
     /// or a chain of roles that began with a sign-on under one of the user's names.
-    pub(super) fn is_by(&self, identity: &Identity, caller: &Caller) -> bool {
+    pub(super) fn is_by(&self, identity: &dyn Reader, caller: &Caller) -> bool {
         if caller.users().any(|user| user == self.user) {
             return true;
         }
@@ -100,9 +104,9 @@ impl Request {
     }
 
     /// Records the caller's decision on a pending request.
-    pub(super) fn close(
+    pub(crate) fn close(
         &mut self,
-        identity: &Identity,
+        identity: &dyn Reader,
         ctx: &Ctx<'_>,
         status: &str,
         decision: &Decision,
@@ -129,15 +133,16 @@ impl Request {
     }
 }
 
-fn read(ctx: &Ctx<'_>, id: &str, sides: &Read<v1::StoredAccessRequest>) -> Option<Request> {
-    let with = |status| sides.may().find(|side| side.request.iter().any(|it| it.status == status));
+fn read(ctx: &Ctx<'_>, id: &str, sides: &Versions<v1::StoredAccessRequest>) -> Option<Request> {
+    let with =
+        |status| sides.values.iter().find(|side| side.request.iter().any(|it| it.status == status));
     let refused = with(DENIED).or(with(CANCELLED));
-    let side = refused.or(with(APPROVED)).or(sides.shown())?;
+    let side = refused.or(with(APPROVED)).or(sides.values.first())?;
     let entity = |id: &str| Some(Entity { id: id.parse().ok()?, ..root(ctx) });
     let (user, group) = (entity(&side.user_id)?, entity(&side.group_id)?);
     let (id, arn) = (id.to_owned(), arn(user.account, id));
     let mut shown = v1::AccessRequest { id, arn, ..side.request.clone()? };
-    let is_doubted = sides.may_be_absent() || shown.status == APPROVED && with(PENDING).is_some();
+    let is_doubted = !sides.is_certain || shown.status == APPROVED && with(PENDING).is_some();
     if is_doubted && refused.is_none() {
         "conflict".clone_into(&mut shown.status);
     } else if shown.status == PENDING && shown.expires_ms <= ctx.now.ms() {

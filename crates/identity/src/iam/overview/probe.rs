@@ -10,7 +10,7 @@ use model::{Arn, UniqueIdKind, fold};
 use policy::{ContextValue, Effect, Layers, Statement};
 
 use crate::{
-    Ctx, Error, Identity, Principal,
+    Ctx, Error, Principal, Reader,
     authz::{
         authorize::{Extra, context, decide, demand, demand_granted, entity_keys},
         effective::layers,
@@ -72,7 +72,7 @@ type Described = (Vec<String>, Extra);
 /// # Errors
 /// The refusal of the plainest such call.
 pub fn check(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     (action, target): (&str, Target<'_>),
     keys: &[(&str, &str)],
@@ -98,7 +98,7 @@ pub fn check(
 }
 
 struct Probe<'a> {
-    identity: &'a Identity,
+    identity: &'a dyn Reader,
     ctx: &'a Ctx<'a>,
     action: &'a str,
     keys: &'a [(&'a str, &'a str)],

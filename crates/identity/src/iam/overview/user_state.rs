@@ -6,7 +6,7 @@ use model::{Timestamp, UniqueId, UniqueIdKind};
 use wire::v1;
 
 use crate::{
-    Ctx, Identity,
+    Ctx, Reader,
     authz::authorize::{Extra, demand, demand_entity},
     console::{Limits, status},
     state::{
@@ -32,7 +32,7 @@ pub struct UserState {
 /// Describes users, each by its unique id or else its name. A user that is gone, or that the caller
 /// may neither list nor get, has no state.
 pub fn of(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     limits: &Limits,
     users: &[(&str, Option<UniqueId>)],

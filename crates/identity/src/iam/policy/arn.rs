@@ -10,7 +10,7 @@ use model::{AccountId, Arn, ArnError, PolicyName, UniqueId, UniqueIdKind};
 use sha2::{Digest, Sha256};
 
 use super::AwsPolicy;
-use crate::{EntityType, Error, Identity, authz::effective::PolicyRef};
+use crate::{EntityType, Error, Reader, authz::effective::PolicyRef};
 
 /// The ARN of a managed policy: `arn:aws:iam::ACCOUNT:policy/PATH/NAME`, account `aws` for AWS's
 /// own.
@@ -43,7 +43,7 @@ impl PolicyArn {
     }
 
     /// The policy, if it may exist and is the account's or AWS's.
-    pub(crate) fn may_find(&self, identity: &Identity, account: AccountId) -> Option<PolicyRef> {
+    pub(crate) fn may_find(&self, identity: &dyn Reader, account: AccountId) -> Option<PolicyRef> {
         if self.0.account() == "aws" {
             return AwsPolicy::find(identity, self.as_str()).map(PolicyRef::Managed);
         }
@@ -60,7 +60,7 @@ impl PolicyArn {
     /// The policy, if it must exist and has no rival.
     pub(crate) fn must_find(
         &self,
-        identity: &Identity,
+        identity: &dyn Reader,
         account: AccountId,
         noun: EntityType,
     ) -> Result<PolicyRef, Error> {

@@ -15,10 +15,11 @@ use wire::v1;
 
 use super::{Policy, PolicyVersion, VersionId, managed_id};
 use crate::{
-    Identity,
+    Reader,
     organizations::organization::whole,
+    reader::entities::Face,
     state::{
-        entity::{Entity, Face},
+        entity::Entity,
         field::{AWS_POLICY, AWS_POLICY_DETAILS},
         index::{StoredDocument, deny_all},
     },
@@ -53,12 +54,12 @@ impl AwsPolicy {
     }
 
     /// Returns the existing policy with exactly this ARN.
-    pub(crate) fn find(identity: &Identity, arn: &str) -> Option<Self> {
+    pub(crate) fn find(identity: &dyn Reader, arn: &str) -> Option<Self> {
         let policy = Self::named(arn.rsplit('/').next()?);
         (policy.exists(identity) && policy.arn(identity) == arn).then_some(policy)
     }
 
-    pub(crate) fn all(identity: &Identity) -> BTreeSet<Self> {
+    pub(crate) fn all(identity: &dyn Reader) -> BTreeSet<Self> {
         let catalog = identity.organization().map(|organization| organization.entity());
         let loaded = catalog.map(|catalog| identity.qualifiers_ever(&AWS_POLICY_DETAILS, catalog));
         let loaded = loaded.into_iter().flatten().filter_map(|id| id.parse().ok());
@@ -70,12 +71,12 @@ impl AwsPolicy {
         self.0
     }
 
-    pub(crate) fn exists(self, identity: &Identity) -> bool {
+    pub(crate) fn exists(self, identity: &dyn Reader) -> bool {
         self.built_in().is_some() || self.loaded(identity).is_some()
     }
 
     /// Whether a principal of the account has the policy attached or as its boundary.
-    pub(crate) fn is_used_in(self, identity: &Identity, account: AccountId) -> bool {
+    pub(crate) fn is_used_in(self, identity: &dyn Reader, account: AccountId) -> bool {
         let index = identity.index();
         index.sources(account, self.0).chain(index.bounded(account, self.0)).next().is_some()
     }
@@ -85,21 +86,21 @@ impl AwsPolicy {
     }
 
     /// Returns the loaded document to show. Its `name` is the policy's ARN.
-    pub(crate) fn loaded(self, identity: &Identity) -> Option<&v1::Document> {
+    pub(crate) fn loaded(self, identity: &dyn Reader) -> Option<&v1::Document> {
         self.sides(identity).iter().flatten().next().map(|stored| &stored.message)
     }
 
     /// Returns all concurrent loads. `None` stands for the state before a doubted first load.
-    pub(crate) fn sides(self, identity: &Identity) -> &[Option<Arc<StoredDocument>>] {
+    pub(crate) fn sides(self, identity: &dyn Reader) -> &[Option<Arc<StoredDocument>>] {
         self.home(identity).map_or(&[], |home| identity.document(&AWS_POLICY, home, ""))
     }
 
     /// Asks the index, so that a decision does not depend on the control plane's progress.
-    fn home(self, identity: &Identity) -> Option<Entity> {
+    fn home(self, identity: &dyn Reader) -> Option<Entity> {
         identity.index().account_of(self.0).map(|account| Entity { account, id: self.0 })
     }
 
-    pub(crate) fn arn(self, identity: &Identity) -> String {
+    pub(crate) fn arn(self, identity: &dyn Reader) -> String {
         match (self.loaded(identity), self.built_in()) {
             (Some(loaded), _) => loaded.name.clone(),
             (None, Some(built_in)) => built_in.arn(),
@@ -107,7 +108,7 @@ impl AwsPolicy {
         }
     }
 
-    pub(crate) fn path_and_name(self, identity: &Identity) -> (String, String) {
+    pub(crate) fn path_and_name(self, identity: &dyn Reader) -> (String, String) {
         let arn = self.arn(identity);
         let parts = arn.strip_prefix(ARN_PREFIX).and_then(|rest| rest.rsplit_once('/'));
         let (path, name) = parts.unwrap_or(("", self.0.as_str()));
@@ -115,7 +116,7 @@ impl AwsPolicy {
     }
 
     /// Returns every document that the policy may have. A missing policy denies everything.
-    pub(crate) fn source(self, identity: &Identity) -> Source {
+    pub(crate) fn source(self, identity: &dyn Reader) -> Source {
         let built_in = || self.built_in().map(|policy| Arc::clone(&policy.parsed));
         let sides = self.sides(identity);
         let documents = sides.iter().filter_map(|side| {
@@ -129,10 +130,10 @@ impl AwsPolicy {
         Source { label: SourceLabel::Managed { arn: self.arn(identity) }, certain, alternatives }
     }
 
-    pub(crate) fn details(self, identity: &Identity) -> v1::AwsPolicyDetails {
+    pub(crate) fn details(self, identity: &dyn Reader) -> v1::AwsPolicyDetails {
         let loaded = self.home(identity).and_then(|home| {
             let catalog = Entity { id: whole(), ..home };
-            identity.read_of(&AWS_POLICY_DETAILS, catalog, self.0.as_str()).shown().cloned()
+            identity.narrow_of(&AWS_POLICY_DETAILS, catalog, self.0.as_str())
         });
         let built_in = |policy: &ManagedPolicy| v1::AwsPolicyDetails {
             version: policy.default_version.to_owned(),
@@ -144,7 +145,7 @@ impl AwsPolicy {
     }
 
     /// Returns the default version, which is the only one that Writ keeps.
-    pub(crate) fn version(self, identity: &Identity) -> PolicyVersion {
+    pub(crate) fn version(self, identity: &dyn Reader) -> PolicyVersion {
         let loaded = self.loaded(identity).map(|loaded| loaded.text.as_str());
         let text = loaded.or(self.built_in().map(|policy| policy.document));
         let details = self.details(identity);
@@ -156,7 +157,7 @@ impl AwsPolicy {
         }
     }
 
-    pub(super) fn show(self, identity: &Identity, account: AccountId) -> Policy {
+    pub(super) fn show(self, identity: &dyn Reader, account: AccountId) -> Policy {
         let (id, details) = (self.0, self.details(identity));
         let (path, name) = self.path_and_name(identity);
         let arn = self.arn(identity).parse().or_else(|_| format!("{ARN_PREFIX}/{id}").parse());

@@ -8,15 +8,14 @@ use model::{AccountId, Credential, Timestamp};
 use policy::ContextValue;
 use wire::v1;
 
-use super::{
-    Grant, GrantDuration, GrantFault, Link, Reason, Subject, Term, is_grant, list::show, term,
-};
+use super::{Grant, GrantDuration, GrantFault, Link, Reason, Subject, is_grant, list::show};
 use crate::{
-    Ctx, Error, Identity, Outcome, Read, Reply,
+    Ctx, Error, Outcome, Read, Reader, Reply,
     authz::authorize::Extra,
+    call::{reliance, writes::Writes},
+    facts::fact::Fact,
     iam::{access_request, attachment, group},
-    merge::{fact::Fact, reliance},
-    state::Writes,
+    state::field::readings::Term,
 };
 
 /// The condition key of the time from the call to the grant's end.
@@ -40,31 +39,39 @@ impl EndedGrant {
     }
 
     /// Describes the grant, if it is still stored.
-    pub fn show(self, identity: &Identity, now: Timestamp) -> Option<v1::TimedGrant> {
+    pub fn show(self, identity: &dyn Reader, now: Timestamp) -> Option<v1::TimedGrant> {
         show(identity, self.0, &self.0.read(identity), now)
     }
 }
 
 /// Returns the stored grants of all accounts that ended by `now`, the oldest first.
-pub fn ended(identity: &Identity, now: Timestamp) -> impl Iterator<Item = EndedGrant> {
-    let due = identity.index().grant_ends(Timestamp::from_ms(0));
+pub fn ended(identity: &dyn Reader, now: Timestamp) -> impl Iterator<Item = EndedGrant> {
+    let due = identity.grant_ends(Timestamp::from_ms(0));
     let due = due.take_while(move |(at, _)| *at <= now).map(|(_, link)| link);
     due.filter(move |link| is_due(identity, *link, now)).map(EndedGrant)
 }
 
-fn is_due(identity: &Identity, link: Link, now: Timestamp) -> bool {
+fn is_due(identity: &dyn Reader, link: Link, now: Timestamp) -> bool {
     link.has_ended(identity, now) && !link.has_doubted_copy(identity)
 }
 
-pub(crate) fn create(identity: &Identity, ctx: &Ctx<'_>, grant: &Grant) -> Result<Outcome, Error> {
+pub(crate) fn create(
+    identity: &dyn Reader,
+    ctx: &Ctx<'_>,
+    grant: &Grant,
+) -> Result<Outcome, Error> {
     write(identity, ctx, permit_adding(identity, ctx, grant)?, grant)
 }
 
-pub(crate) fn extend(identity: &Identity, ctx: &Ctx<'_>, grant: &Grant) -> Result<Outcome, Error> {
+pub(crate) fn extend(
+    identity: &dyn Reader,
+    ctx: &Ctx<'_>,
+    grant: &Grant,
+) -> Result<Outcome, Error> {
     let permitted = permit_adding(identity, ctx, grant)?;
     let stored = permitted.link.read(identity);
     refuse_permanent(permitted.link, &stored)?;
-    match term(&stored) {
+    match Term::of(&stored) {
         Term::Until(tenure) if ctx.now.ms() < tenure.ends_ms => {
             write(identity, ctx, permitted, grant)
         }
@@ -75,7 +82,11 @@ pub(crate) fn extend(identity: &Identity, ctx: &Ctx<'_>, grant: &Grant) -> Resul
     }
 }
 
-pub(crate) fn end(identity: &Identity, ctx: &Ctx<'_>, subject: &Subject) -> Result<Outcome, Error> {
+pub(crate) fn end(
+    identity: &dyn Reader,
+    ctx: &Ctx<'_>,
+    subject: &Subject,
+) -> Result<Outcome, Error> {
     let keys = duration_key(0);
     let (action, permitted) = match subject {
         Subject::Membership(edge) => match access_request::permit_return(identity, ctx, edge) {
@@ -110,7 +121,7 @@ pub(crate) fn end(identity: &Identity, ctx: &Ctx<'_>, subject: &Subject) -> Resu
 
 /// Removes a grant that has ended, and with it its denies. Only a node may call it.
 pub(crate) fn expire(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     EndedGrant(link): &EndedGrant,
 ) -> Result<Outcome, Error> {
@@ -128,7 +139,7 @@ pub(crate) fn expire(
     Ok(Outcome::written(writes, Reply::Done))
 }
 
-fn permit_adding(identity: &Identity, ctx: &Ctx<'_>, grant: &Grant) -> Result<Permitted, Error> {
+fn permit_adding(identity: &dyn Reader, ctx: &Ctx<'_>, grant: &Grant) -> Result<Permitted, Error> {
     let keys = duration_key(grant.duration.0);
     let (action, permitted) = match &grant.subject {
         Subject::Membership(edge) => {
@@ -148,7 +159,7 @@ fn permit_adding(identity: &Identity, ctx: &Ctx<'_>, grant: &Grant) -> Result<Pe
 }
 
 fn write(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     Permitted { action, link, mut writes }: Permitted,
     Grant { subject: _, duration: GrantDuration(secs), reason: Reason(reason) }: &Grant,
@@ -162,7 +173,7 @@ fn write(
         granted_by: ctx.caller.arn(identity).to_string(),
         only_extends: super::longest::only_extends(identity, link),
     };
-    if let Term::Until(active) = term(&stored)
+    if let Term::Until(active) = Term::of(&stored)
         && ctx.now.ms() < active.ends_ms
     {
         if tenure.ends_ms < active.ends_ms {
@@ -186,7 +197,7 @@ fn declare_timed(link: Link, writes: &mut Writes) {
 
 /// Records the dependencies of the IAM action that authorized the call.
 fn finish(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     (action, writes): (&str, Writes),
     reply: v1::TimedGrant,

@@ -6,12 +6,12 @@ use model::{Timestamp, UniqueId, UniqueIdKind};
 use wire::v1;
 
 use crate::{
-    Identity, Read,
+    Read, Reader,
+    call::writes::Writes,
     iam::group::is_permanent,
     state::{
-        Writes,
         entity::Entity,
-        field::{self, ATTACHMENT, Field, MEMBERSHIP},
+        field::{self, ATTACHMENT, Field, MEMBERSHIP, readings::first_to_end},
     },
 };
 
@@ -24,15 +24,6 @@ pub(crate) struct Link {
     pub(crate) target: UniqueId,
 }
 
-/// The time for which a membership or an attachment allows.
-#[derive(Clone, Copy, Debug)]
-pub(crate) enum Term<'a> {
-    Permanent,
-    Until(&'a v1::Tenure),
-    /// It is absent, or it may have been removed.
-    Never,
-}
-
 impl Link {
     pub(crate) fn is_membership(self) -> bool {
         self.target.kind() == Some(UniqueIdKind::Group)
@@ -42,22 +33,22 @@ impl Link {
         self.field().key_of(self.holder.account, self.holder.id, self.target.as_str())
     }
 
-    pub(crate) fn read(self, identity: &Identity) -> Read<v1::Tenure> {
+    pub(crate) fn read(self, identity: &dyn Reader) -> Read<v1::Tenure> {
         identity.read_of(self.field(), self.holder, self.target.as_str())
     }
 
     /// Returns true for a grant that has ended, and that no transaction has removed yet.
-    pub(crate) fn has_ended(self, identity: &Identity, now: Timestamp) -> bool {
+    pub(crate) fn has_ended(self, identity: &dyn Reader, now: Timestamp) -> bool {
         identity.index().has_grants() && has_ended(&self.read(identity), now)
     }
 
-    pub(crate) fn may_be_permanent(self, identity: &Identity) -> bool {
+    pub(crate) fn may_be_permanent(self, identity: &dyn Reader) -> bool {
         may_be_permanent(&self.read(identity))
     }
 
     /// Returns the value that a call without a duration writes. It keeps the end of an active
     /// grant, so a repeated call makes nothing permanent.
-    pub(crate) fn repeated(self, identity: &Identity, now: Timestamp) -> v1::Tenure {
+    pub(crate) fn repeated(self, identity: &dyn Reader, now: Timestamp) -> v1::Tenure {
         let stored = self.read(identity);
         let active = stored.may().filter(|side| now.ms() < side.ends_ms);
         active.min_by_key(|side| side.ends_ms).cloned().unwrap_or_default()
@@ -73,17 +64,6 @@ impl Link {
 
     fn field(self) -> &'static Field<v1::Tenure> {
         if self.is_membership() { &MEMBERSHIP } else { &ATTACHMENT }
-    }
-}
-
-pub(crate) fn term(edge: &Read<v1::Tenure>) -> Term<'_> {
-    if edge.may_be_absent() {
-        return Term::Never;
-    }
-    match first_to_end(edge) {
-        Some(tenure) => Term::Until(tenure),
-        None if edge.must().is_some() => Term::Permanent,
-        None => Term::Never,
     }
 }
 
@@ -106,12 +86,12 @@ pub(crate) fn may_be_permanent(edge: &Read<v1::Tenure>) -> bool {
 ///
 /// A replacement leaves grants, but removes a permanent value that overwrote one. Ending a grant
 /// leaves a permanent value, but removes an addition that kept the grant's end.
-pub(crate) fn may_be_lost(identity: &Identity, key: &[u8]) -> bool {
+pub(crate) fn may_be_lost(identity: &dyn Reader, key: &[u8]) -> bool {
     let sides = identity.slot(key);
     let mut permanent = sides.iter().filter(|side| is_permanent(side)).peekable();
     permanent.peek().is_some()
         && sides.iter().any(|side| is_grant_write(key, side.value.as_deref()))
-        && (permanent.all(|side| identity.doubter(key, &side.dot).is_some())
+        && (permanent.all(|side| identity.doubts().doubter(key, &side.dot).is_some())
             || identity.doubts().has_missed_removal(key))
 }
 
@@ -120,6 +100,18 @@ pub(crate) fn is_grant_write(key: &[u8], value: Option<&[u8]>) -> bool {
     field::of(key).can_end() && value.is_some_and(|bytes| !bytes.is_empty())
 }
 
-pub(crate) fn first_to_end(edge: &Read<v1::Tenure>) -> Option<&v1::Tenure> {
-    edge.may().filter(|side| side.ends_ms > 0).min_by_key(|side| side.ends_ms)
+impl dyn Reader + '_ {
+    /// Returns the ends of grants from a time on, the earliest first.
+    pub(crate) fn grant_ends(&self, first: Timestamp) -> impl Iterator<Item = (Timestamp, Link)> {
+        self.index().grant_ends(first).map(as_link)
+    }
+
+    /// The same for API keys. A link's target is the key.
+    pub(crate) fn api_key_ends(&self, first: Timestamp) -> impl Iterator<Item = (Timestamp, Link)> {
+        self.index().api_key_ends(first).map(as_link)
+    }
+}
+
+fn as_link((end, (holder, target)): (Timestamp, (Entity, UniqueId))) -> (Timestamp, Link) {
+    (end, Link { holder, target })
 }

@@ -3,11 +3,11 @@
 use model::{AccountId, Timestamp};
 use wire::v1;
 
-use super::{Link, has_ended, link::first_to_end};
+use super::{Link, has_ended};
 use crate::{
-    Ctx, Error, Identity, Listing, Page, Read,
+    Ctx, Error, Listing, Page, Read, Reader,
     authz::{authorize::demand, effective::PolicyRef},
-    state::entity::Entity,
+    state::{entity::Entity, field::readings::first_to_end},
 };
 
 pub(super) const ENDED: &str = "ended";
@@ -30,13 +30,13 @@ pub struct Ending {
 /// # Errors
 /// When the caller lacks `writ:ListGrants`.
 pub fn list(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     page: &Page,
 ) -> Result<Listing<v1::TimedGrant>, Error> {
     demand(identity, ctx, "writ:ListGrants", "*", &Vec::new())?;
     let first_ms = page.marker.as_ref().and_then(|marker| marker.split(' ').next()?.parse().ok());
-    let all = identity.index().grant_ends(Timestamp::from_ms(first_ms.unwrap_or(0)));
+    let all = identity.grant_ends(Timestamp::from_ms(first_ms.unwrap_or(0)));
     let keyed = all.filter(|(_, link)| link.holder.account == ctx.caller.account).map(|entry| {
         let (at, Link { holder, target }) = entry;
         (format!("{:016} {} {target}", at.ms(), holder.id), entry)
@@ -49,11 +49,11 @@ pub fn list(
 
 /// Returns the endings after `after`, up to and including `upto`, in the order of time. The end of
 /// a membership names both the user and the group.
-pub fn endings_between(identity: &Identity, after: Timestamp, upto: Timestamp) -> Vec<Ending> {
-    let (index, first) = (identity.index(), after.plus_ms(1));
+pub fn endings_between(identity: &dyn Reader, after: Timestamp, upto: Timestamp) -> Vec<Ending> {
+    let first = after.plus_ms(1);
     let is_due = |(at, _): &(Timestamp, Link)| *at <= upto;
-    let due = index.grant_ends(first).take_while(is_due);
-    let due = due.chain(index.api_key_ends(first).take_while(is_due));
+    let due = identity.grant_ends(first).take_while(is_due);
+    let due = due.chain(identity.api_key_ends(first).take_while(is_due));
     let mut endings = Vec::new();
     for (at, link @ Link { holder, target }) in due {
         let group = link.is_membership().then_some(Entity { id: target, ..holder });
@@ -68,15 +68,15 @@ pub fn endings_between(identity: &Identity, after: Timestamp, upto: Timestamp) -
 }
 
 /// Returns the first end of a grant or an API key after `after`.
-pub fn next_ending(identity: &Identity, after: Timestamp) -> Option<Timestamp> {
-    let (index, first) = (identity.index(), after.plus_ms(1));
-    let next = [index.grant_ends(first).next(), index.api_key_ends(first).next()];
+pub fn next_ending(identity: &dyn Reader, after: Timestamp) -> Option<Timestamp> {
+    let first = after.plus_ms(1);
+    let next = [identity.grant_ends(first).next(), identity.api_key_ends(first).next()];
     next.into_iter().flatten().map(|(at, _)| at).min()
 }
 
 /// Returns `None` unless `edge` is a grant.
 pub(crate) fn show(
-    identity: &Identity,
+    identity: &dyn Reader,
     link: Link,
     edge: &Read<v1::Tenure>,
     now: Timestamp,

@@ -10,12 +10,12 @@ use wire::{Message, transaction::Meta, v1};
 
 use super::Link;
 use crate::{
-    Identity,
+    Reader,
     state::{field, index::differ},
 };
 
 /// Returns true if every concurrent call has seen the link's earlier writes, or those only extend.
-pub(super) fn only_extends(identity: &Identity, link: Link) -> bool {
+pub(super) fn only_extends(identity: &dyn Reader, link: Link) -> bool {
     let sides = identity.slot(&link.key());
     !differ(sides)
         && sides.iter().all(|side| identity.doubts().is_stable(&side.dot) || end(side).is_some())

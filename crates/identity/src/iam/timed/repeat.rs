@@ -5,56 +5,19 @@
 //! **Invariants.** No call confirms an end that is in question. A copied end removes nothing while
 //! the original is doubted.
 
-use crdt::{Sibling, Value, Write};
-use model::Key;
+use crdt::Sibling;
 use wire::transaction::Meta;
 
-use super::{GrantFault, Link, is_grant_write};
-use crate::{COMMANDS, Command, Error, Identity, iam::group::is_permanent, merge::footprint};
-
-/// Checks the writes of a command that a client sent, and that is no resolution of a conflict.
-pub(crate) fn check(
-    identity: &Identity,
-    command: &Command,
-    writes: &mut Vec<Write>,
-) -> Result<(), Error> {
-    let repeats = command.rules().adds_link;
-    let is_copy = |write: &Write| repeats && is_grant_write(&write.key, write.value.as_deref());
-    let Some((at, Write { key, value })) = writes.iter().enumerate().find(|(_, it)| is_copy(it))
-    else {
-        return Ok(());
-    };
-    let sides = identity.slot(key);
-    let sound = || sides.iter().filter(|side| identity.doubter(key, &side.dot).is_none());
-    if sides.iter().any(|side| side.value.is_none()) || !sound().any(|side| side.value == *value) {
-        return Err(Error::Grant(GrantFault::Conflict));
-    }
-    // The conflict already allows until the end, and denies after it.
-    if sound().any(is_permanent) {
-        writes.remove(at);
-    } else {
-        // The whole call is then doubted with the grant, and `reject` finds it authorized.
-        let unstable = sound().filter(|side| !identity.doubts().is_stable(&side.dot));
-        let sources = unstable.map(|side| (side.dot.actor, side.dot.counter));
-        footprint::note(|footprint| footprint.sources.extend(sources));
-    }
-    Ok(())
-}
-
-/// Returns the value that a side's call would have written to an empty slot.
-pub(crate) fn without_grant(key: &Key, side: &Sibling<Meta>) -> Option<Value> {
-    let is_addition =
-        || COMMANDS.iter().any(|row| row.adds_link && *row.name == *side.meta.call.action);
-    let is_copy = is_grant_write(&key.to_bytes(), side.value.as_deref()) && is_addition();
-    if is_copy { Some(Vec::new().into()) } else { side.value.clone() }
-}
+use super::Link;
+use crate::Reader;
 
 impl Link {
     /// Returns true if a call copied an end that is doubted, and so may have been permanent.
-    pub(super) fn has_doubted_copy(self, identity: &Identity) -> bool {
+    pub(super) fn has_doubted_copy(self, identity: &dyn Reader) -> bool {
         let key = self.key();
         let sides = identity.slot(&key);
-        let is_doubted = |side: &Sibling<Meta>| identity.doubter(&key, &side.dot).is_some();
+        let is_doubted =
+            |side: &Sibling<Meta>| identity.doubts().doubter(&key, &side.dot).is_some();
         sides.iter().filter(|side| side.value.is_some()).any(|side| {
             let equal = || sides.iter().filter(|other| other.value == side.value);
             equal().count() > 1 && equal().all(is_doubted)
@@ -62,7 +25,7 @@ impl Link {
     }
 
     /// Makes the removal of a copied end depend on the calls that wrote it.
-    pub(super) fn rely_on_original(self, identity: &Identity) {
+    pub(super) fn rely_on_original(self, identity: &dyn Reader) {
         let key = self.key();
         let stored = identity.slot(&key);
         let mut values = stored.iter().filter_map(|side| side.value.as_deref());
@@ -73,9 +36,9 @@ impl Link {
             old.value.is_some()
                 && stored.iter().any(|it| it.dot != old.dot && it.value == old.value)
         };
-        let originals = identity.doubts().gone(&key).filter(is_copied);
+        let originals = identity.doubts().gone(&key).into_iter().filter(is_copied);
         let originals = originals.filter(|old| !identity.doubts().is_stable(&old.dot));
         let sources = originals.map(|old| (old.dot.actor, old.dot.counter));
-        footprint::note(|footprint| footprint.sources.extend(sources));
+        identity.with_footprint(|footprint| footprint.sources.extend(sources));
     }
 }

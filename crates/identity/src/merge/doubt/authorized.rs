@@ -22,27 +22,31 @@ use super::{
     standing,
 };
 use crate::{
-    merge::{fact::Fact, marker, record::Record, reliance::fact_in},
-    state::{field, index::Index},
+    facts::{fact::Fact, keys::fact_in, marker, record::Record},
+    reader::Contents,
+    state::field,
 };
 
 impl Doubts {
     /// Returns true for a doubted transaction whose caller no concurrent call may have revoked.
-    pub(crate) fn is_authorized(&self, state: &State<Meta>, index: &Index, dot: &Dot) -> bool {
+    pub(crate) fn is_authorized(
+        &self,
+        contents @ Contents { state, .. }: &Contents,
+        dot: &Dot,
+    ) -> bool {
         if self.is_stable(dot) {
             return self.authorized.contains(&name(dot));
         }
-        self.has_authority((state, &Documents::new(index, Parsed::default())), name(dot))
+        self.has_authority((state, &Documents::new(contents, Parsed::default())), name(dot))
     }
 
     /// Saves the result for each transaction that becomes stable, while its past is still known.
     pub(crate) fn save_authorized(
         &mut self,
-        state: &State<Meta>,
-        index: &Index,
+        contents @ Contents { state, .. }: &Contents,
         stable: &VersionVector,
     ) {
-        let documents = Documents::new(index, Parsed::default());
+        let documents = Documents::new(contents, Parsed::default());
         let is_due =
             |(node, seq): &Name| (self.stable.get(node) + 1..=stable.get(node)).contains(seq);
         let due = self.watches.troubled.iter().copied().filter(is_due);

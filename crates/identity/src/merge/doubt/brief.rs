@@ -16,10 +16,10 @@ use wire::v1;
 
 use super::{Doubts, Unsettled};
 use crate::{
-    merge::{
+    facts::{
         fact::Fact,
+        keys::fact_in,
         marker::{self, anything},
-        reliance::fact_in,
     },
     state::field,
 };

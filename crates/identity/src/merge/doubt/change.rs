@@ -16,9 +16,9 @@ pub(super) use self::names::{renamed, renames_in, taken_over};
 use crate::{
     console::enrolment,
     credentials::{access_key::Status, api_key},
-    merge::marker::Marker,
+    facts::marker::Marker,
+    recycle_bin::entries::revoked_holders,
     state::field::{self, HEAD, MarkerRule, Rules, Safe, TAG},
-    undelete::bin::revoked_holders,
 };
 
 /// The effect of a change on the transactions that depend on its marker.

@@ -6,7 +6,7 @@ use model::UniqueId;
 
 use super::change::Change::{self, Gives, MayTake};
 use crate::{
-    merge::{
+    facts::{
         fact::Fact,
         marker::{self, Marker},
     },

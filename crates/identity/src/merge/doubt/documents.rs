@@ -7,13 +7,14 @@ use std::{cell::RefCell, collections::BTreeMap, sync::Arc};
 
 use crdt::{Sibling, State};
 use model::{Key, KeyRef};
-use policy::{Document, DocumentKind, Effect, always_allows, bears_on};
+use policy::{Document, DocumentKind};
 use twox_hash::XxHash3_128;
 use wire::{Message as _, transaction::Meta, v1};
 
 use super::Doubts;
 use crate::{
-    authz::privileged::Probe,
+    authz::{privileged::Powers, summary::Summary},
+    reader::Contents,
     state::{
         field::POLICY_VERSION,
         index::{Index, parse_document},
@@ -29,62 +30,20 @@ pub(super) struct Parsed {
     summaries: BTreeMap<Box<[u8]>, BTreeMap<String, Summary>>,
 }
 
-/// The effects that some documents can have on one action.
-#[derive(Clone, Copy, Default)]
-pub(super) struct Summary {
-    pub(super) may_deny: bool,
-    pub(super) may_allow: bool,
-    /// One of them does not allow every request.
-    pub(super) may_omit: bool,
-    /// A transaction removed one.
-    pub(super) is_removed: bool,
-}
-
-impl Summary {
-    pub(super) fn of(document: &Document, action: &str) -> Self {
-        if let Some(probe) = Probe::of(action) {
-            let may_deny = probe.is_exceeded_by(document, "");
-            return Self { may_deny, may_omit: true, ..Self::default() };
-        }
-        let may_allow = bears_on(document, Effect::Allow, action);
-        let may_omit = !(may_allow && always_allows(document, action));
-        let may_deny = bears_on(document, Effect::Deny, action);
-        Self { may_deny, may_allow, may_omit, is_removed: false }
-    }
-
-    pub(super) fn and(self, other: Self) -> Self {
-        Self {
-            may_deny: self.may_deny || other.may_deny,
-            may_allow: self.may_allow || other.may_allow,
-            may_omit: self.may_omit || other.may_omit,
-            is_removed: self.is_removed || other.is_removed,
-        }
-    }
-
-    pub(super) fn is_silent(self) -> bool {
-        !self.may_deny && !self.may_allow
-    }
-
-    pub(super) fn allows_all(self) -> bool {
-        !self.may_deny && !self.may_omit && !self.is_removed
-    }
-}
-
-/// Returns true if a recheck evaluates the document for each request of the action.
-pub(crate) fn depends_on_request(document: &Document, action: &str) -> bool {
-    let summary = Summary::of(document, action);
-    !summary.is_silent() && !summary.allows_all()
-}
-
 pub(super) struct Documents<'a> {
     /// It may be out of date, since only its parsed documents are used.
     index: &'a Index,
+    pub(super) powers: &'a Powers,
     parsed: RefCell<Parsed>,
 }
 
 impl<'a> Documents<'a> {
-    pub(super) fn new(index: &'a Index, parsed: Parsed) -> Self {
-        Self { index, parsed: RefCell::new(parsed) }
+    pub(super) fn new(contents: &'a Contents, parsed: Parsed) -> Self {
+        Self {
+            index: &contents.index,
+            powers: &contents.actions.powers,
+            parsed: RefCell::new(parsed),
+        }
     }
 
     pub(super) fn into_parsed(self) -> Parsed {
@@ -147,7 +106,7 @@ impl<'a> Documents<'a> {
         action: &str,
     ) -> Summary {
         let of = |sibling: &Sibling<Meta>| match &sibling.value {
-            Some(value) => Summary::of(&self.get(key, value), action),
+            Some(value) => Summary::of(self.powers, &self.get(key, value), action),
             None => Summary { is_removed: true, ..Summary::default() },
         };
         siblings.map(of).fold(Summary::default(), Summary::and)

@@ -7,9 +7,9 @@ use model::{KeyRef, UniqueId};
 
 use super::{Unsettled, possible::Outlook, when::When};
 use crate::{
-    credentials::api_key,
-    merge::{fact::Fact, marker::Marker, reliance::fact_in, revocations::access::is_inactive},
-    state::field::{self, Access, HEAD, SESSIONS_REVOKED, SIGN_OUT, USER_DISABLED},
+    credentials::{access_key::is_inactive, api_key},
+    facts::{fact::Fact, keys::fact_in, marker::Marker},
+    state::field::{self, Access, MarkerRule, USER_DISABLED},
 };
 
 impl<'a> Outlook<'a> {
@@ -53,20 +53,18 @@ fn is_new_session(call: &Unsettled) -> bool {
 /// Returns the marker of the credentials that cannot work while a slot has this value.
 fn ended_by(key: &[u8], value: Option<&[u8]>, is_new: bool) -> Option<UniqueId> {
     let KeyRef { id, tag, qualifier, .. } = KeyRef::from_bytes(key).ok()?;
+    let row = field::rules(tag);
+    let has = |rule| row.markers.contains(&rule);
     match value {
-        _ if field::rules(tag).access == Access::AllowsIfActive
-            && value.is_none_or(is_inactive) =>
-        {
-            if qualifier.is_empty() {
-                Some(id)
-            } else {
-                api_key::id_in_slot(key)
-            }
+        _ if row.access == Access::AllowsIfActive && value.is_none_or(is_inactive) => {
+            if qualifier.is_empty() { Some(id) } else { api_key::id_in_slot(key) }
         }
-        None if tag == HEAD.tag() => Marker::Existence(id).id(),
+        None if has(MarkerRule::Exists) => Marker::Existence(id).id(),
         Some(_) if tag == USER_DISABLED.tag() => Marker::Standing(id).id(),
-        Some(_) if tag == SESSIONS_REVOKED.tag() && !is_new => Marker::Revocation(qualifier).id(),
-        Some(_) if tag == SIGN_OUT.tag() && !is_new => Marker::SignOut(id, qualifier).id(),
+        Some(_) if has(MarkerRule::RevokesSessions) && !is_new => {
+            Marker::Revocation(qualifier).id()
+        }
+        Some(_) if has(MarkerRule::SignsOut) && !is_new => Marker::SignOut(id, qualifier).id(),
         Some(_) | None => None,
     }
 }

@@ -11,10 +11,10 @@ use super::{
     Doubts, Unsettled, name,
     when::{Cause, When},
 };
-use crate::merge::{
+use crate::facts::{
     fact::Fact,
+    keys::fact_in,
     marker::{Marker, anything},
-    reliance::fact_in,
 };
 
 impl Doubts {

@@ -11,7 +11,7 @@ use wire::{Message as _, v1};
 use super::change::Change;
 use crate::{
     authz::privileged::trusted,
-    merge::marker::Marker,
+    facts::marker::Marker,
     state::field::{NAME, POLICY_VERSION, TRUST_POLICY},
 };
 

@@ -24,7 +24,7 @@ use wire::{
 };
 
 use super::{Change, Doubts, Keys, Unsettled, name, note_owners, standing, when::Cause};
-use crate::merge::marker;
+use crate::facts::marker;
 
 type Slot = PastSlotWith<Meta, Cause>;
 

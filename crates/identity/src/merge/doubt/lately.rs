@@ -4,11 +4,13 @@
 
 use std::{collections::BTreeMap, ops::RangeInclusive, sync::Arc};
 
-use crdt::{Cause as _, Dot, Doubter, Name, Overwritten, Sibling, Value, VersionVector};
+use crdt::{
+    Cause as _, Dot, Doubter, Name, Overwritten, Sibling, State, Value, VersionVector, Write,
+};
 use wire::transaction::Meta;
 
 use super::{Doubts, Unsettled, name, says_nothing, when::Cause};
-use crate::{merge::marker::Marker, state::entity::Entity};
+use crate::{facts::marker::Marker, state::entity::Entity};
 
 impl Doubts {
     /// The keys of what a transaction wrote, if it is not settled, without what it relied on.
@@ -160,4 +162,15 @@ pub(super) fn keys_upto<'a>(
 /// The transactions that a vector covers, by node.
 pub(super) fn ranges(upto: &VersionVector) -> impl Iterator<Item = RangeInclusive<Name>> {
     upto.dots.iter().map(|(node, seq)| (*node, 0)..=(*node, *seq))
+}
+
+impl Doubts {
+    /// Returns the writes of a transaction that is not settled.
+    pub(crate) fn unsettled_writes(&self, state: &State<Meta>, dot: &Dot) -> Option<Vec<Write>> {
+        let writes = self.keys(dot)?.map(|key| {
+            let sibling = self.written(key, state.get(key), dot)?;
+            Some(Write { key: key.into(), value: sibling.value.clone() })
+        });
+        writes.collect()
+    }
 }

@@ -20,10 +20,10 @@ use super::{
     when::{Cause, When},
 };
 use crate::{
-    merge::{
+    facts::{
         fact::Fact,
+        keys::{fact_in, fact_key},
         marker::{self, Marker},
-        reliance::{fact_in, fact_key},
     },
     state::entity::Entity,
 };

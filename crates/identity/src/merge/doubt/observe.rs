@@ -11,9 +11,9 @@ use wire::v1;
 
 pub use super::pinned::serves_as;
 use crate::{
-    Identity,
+    Merged,
+    facts::record::RecordedKeys,
     iam::policy::aws::AwsPolicy,
-    merge::record::RecordedKeys,
     state::{entity, field, index::parse_document},
 };
 pub use crate::{
@@ -22,12 +22,12 @@ pub use crate::{
 };
 
 /// Returns true if the node doubts a transaction's write to a slot.
-pub fn doubts_write(identity: &Identity, key: &[u8], dot: &Dot) -> bool {
-    identity.doubter(key, dot).is_some()
+pub fn doubts_write(identity: &dyn Merged, key: &[u8], dot: &Dot) -> bool {
+    identity.doubts().doubter(key, dot).is_some()
 }
 
 /// Returns true if the node doubts a brief issue.
-pub fn doubts_brief_issue(identity: &Identity, dot: &Dot) -> bool {
+pub fn doubts_brief_issue(identity: &dyn Merged, dot: &Dot) -> bool {
     !identity.doubts().is_unraced(dot)
 }
 

@@ -7,28 +7,17 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crdt::Sibling;
-use model::{Key, UniqueId};
-use wire::{Message, transaction::Meta, v1};
+use model::UniqueId;
+use wire::transaction::Meta;
 
-use crate::state::field::{ACCESS_KEY, DELEGATION_DECISION, MFA_OWNER};
+use crate::state::field::{self};
 
 /// By owner: slots that made something its own.
 pub(super) type Owners = BTreeMap<UniqueId, BTreeSet<Box<[u8]>>>;
 
-/// Whose an access key, MFA device or delegation request is, as a side of its slot says.
+/// Returns the principal that a sibling gives an access key, an MFA device or an approval to.
 pub(super) fn owner(key: &[u8], sibling: &Sibling<Meta>) -> Option<UniqueId> {
-    let tag = Key::tag_of(key)?;
-    let value = sibling.value.as_deref()?;
-    let text = if tag == ACCESS_KEY.tag() {
-        v1::AccessKey::decode(value).ok()?.owner
-    } else if tag == MFA_OWNER.tag() {
-        v1::Text::decode(value).ok()?.text
-    } else if tag == DELEGATION_DECISION.tag() {
-        v1::DelegationDecision::decode(value).ok()?.approval?.principal
-    } else {
-        return None;
-    };
-    text.parse().ok()
+    field::of(key).principal(sibling.value.as_deref()?)
 }
 
 /// Notes to whom the overwritten sides of a slot gave something.

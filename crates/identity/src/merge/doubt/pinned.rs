@@ -10,22 +10,20 @@ use wire::{Message as _, v1};
 
 use crate::{
     iam::role::MaxSessionDuration,
-    state::field::{self, MAX_SESSION_DURATION, TRUST_POLICY},
+    state::field::{self, Serves},
 };
 
 /// Returns true if a call that relied on `old` would also pass with `new`.
 pub fn serves_as(tag: u16, new: Option<&Value>, old: Option<&Value>) -> bool {
-    if tag == MAX_SESSION_DURATION.tag() {
-        seconds(new).zip(seconds(old)).is_some_and(|(new, old)| new >= old)
-    } else if tag == TRUST_POLICY.tag() {
-        trust(new).zip(trust(old)).is_some_and(|(new, old)| trusts_as_many(&new, &old))
-    } else if field::rules(tag).can_end() {
-        let is_extended = |(new, old): (v1::Tenure, v1::Tenure)| {
-            new.starts_ms == old.starts_ms && new.ends_ms >= old.ends_ms
-        };
-        tenure(new).zip(tenure(old)).is_some_and(is_extended)
-    } else {
-        false
+    match field::rules(tag).serves {
+        Serves::IfEqual => false,
+        Serves::IfLonger => seconds(new).zip(seconds(old)).is_some_and(|(new, old)| new >= old),
+        Serves::IfTrustsMore => {
+            trust(new).zip(trust(old)).is_some_and(|(new, old)| trusts_as_many(&new, &old))
+        }
+        Serves::IfExtended => tenure(new)
+            .zip(tenure(old))
+            .is_some_and(|(new, old)| new.starts_ms == old.starts_ms && new.ends_ms >= old.ends_ms),
     }
 }
 

@@ -16,7 +16,7 @@ use super::{
     Doubts, Unsettled, name,
     when::{Cause, When},
 };
-use crate::{iam::group::is_permanent, merge::marker::Marker};
+use crate::{facts::marker::Marker, iam::group::is_permanent};
 
 /// A value, or its absence, and the condition on which a slot can have it.
 pub(super) type Possible<'a> = (Option<&'a Value>, When);

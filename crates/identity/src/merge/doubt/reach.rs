@@ -8,12 +8,9 @@ use crdt::{State, Value};
 use model::{Key, KeyRef, UniqueId, UniqueIdKind};
 use wire::{Message as _, transaction::Meta, v1};
 
-use super::{
-    Doubts, Unsettled,
-    documents::{Documents, Summary},
-    watch::Watch,
-};
+use super::{Doubts, Unsettled, documents::Documents, watch::Watch};
 use crate::{
+    authz::summary::Summary,
     iam::{policy::aws::AwsPolicy, timed::is_grant_write},
     organizations::organization::whole,
     state::{
@@ -97,7 +94,8 @@ impl Doubts {
         let written = own.and_then(|sibling| sibling.value.as_ref());
         watch.actions.iter().any(|action| {
             let built_in = entities.iter().filter_map(|id| AwsPolicy::of(*id)?.built_in());
-            let built_in = built_in.map(|policy| Summary::of(&policy.parsed, action));
+            let built_in =
+                built_in.map(|policy| Summary::of(documents.powers, &policy.parsed, action));
             let stored = behind.iter().map(|key| documents.summary((self, state), key, action));
             let all = stored.chain(built_in).fold(Summary::default(), Summary::and);
             // A permanent link takes no `Allow` away, nor does a document that allows everything.

@@ -18,7 +18,7 @@ use wire::{Message as _, v1};
 pub(super) use self::mirrored::may_allow;
 use super::{
     Doubts,
-    documents::{Documents, Parsed, Summary},
+    documents::{Documents, Parsed},
     name,
     pinned::{serves_as, tenure},
     possible::Outlook,
@@ -26,10 +26,10 @@ use super::{
     when::{Cause, When},
 };
 use crate::{
-    Identity,
-    authz::privileged::Probe,
+    Merged, Reader,
+    authz::{privileged::Probe, summary::Summary},
+    facts::record::{Decision, Record, arn_slots},
     iam::{policy::aws::AwsPolicy, timed::is_grant_write},
-    merge::record::{Decision, Record, arn_slots},
     organizations::organization::whole,
     state::{
         entity::{Entity, arn},
@@ -79,9 +79,9 @@ impl Sway {
 
 impl Doubts {
     /// Returns true if a new record shows that its call is allowed in the present state.
-    pub(in crate::merge) fn confirms(&self, identity: &Identity, record: &Record) -> bool {
+    pub(in crate::merge) fn confirms(&self, identity: &dyn Merged, record: &Record) -> bool {
         let (state, documents) =
-            (identity.state(), &Documents::new(identity.index(), Parsed::default()));
+            (identity.state(), &Documents::new(identity.contents(), Parsed::default()));
         let deps = state.vector();
         let outlook =
             Outlook { doubts: self, state, own: None, deps, before: deps, counts_rivals: true };
@@ -90,7 +90,7 @@ impl Doubts {
 
     /// Returns true if a recheck at this node finds exactly the principal's effective policies,
     /// provided that none of those is in conflict or comes from a grant.
-    pub(crate) fn follows_policies(&self, identity: &Identity, principal: Entity) -> bool {
+    pub(crate) fn follows_policies(&self, identity: &dyn Reader, principal: Entity) -> bool {
         let account = principal.account;
         let management = identity.organization().map_or(account, |all| all.management());
         let mut groups = identity.read_all(&MEMBERSHIP, principal).into_iter();
@@ -353,14 +353,15 @@ impl<'a> Recheck<'a> {
     fn document(&self, document: &Arc<Document>) -> Sway {
         let Decision { action, keys, .. } = self.decision;
         // INVARIANT: a summary must predict the result exactly, because each node has its own.
-        let summary = Summary::of(document, action);
+        let summary = Summary::of(self.documents.powers, document, action);
         match summary {
             summary if summary.is_silent() => return Sway::of_nothing(),
             summary if summary.allows_all() => return self.sway(Bearing::Allows),
             _ => {}
         }
         if let Some(probe) = Probe::of(action) {
-            let denies = probe.is_exceeded_by(document, &self.decision.resource);
+            let denies =
+                probe.is_exceeded_by(self.documents.powers, document, &self.decision.resource);
             return Sway { denies: When::always_if(denies), fails: When::always() };
         }
         let (mut recorded, mut stale, mut is_stale) = (Context::new(), Vec::new(), When::NEVER);

@@ -13,7 +13,7 @@ use model::{KeyRef, UniqueId};
 
 use super::{Doubts, when::Cause};
 use crate::{
-    merge::{fact::Fact, marker, reliance::fact_in},
+    facts::{fact::Fact, keys::fact_in, marker},
     state::field,
 };
 

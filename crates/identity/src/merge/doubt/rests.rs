@@ -12,7 +12,7 @@ use wire::{
 
 use super::{Doubts, change, declared::meaning, facts, owner, standing};
 use crate::{
-    merge::{fact::Fact, marker::Marker, record::Record},
+    facts::{fact::Fact, marker::Marker, record::Record},
     organizations::organization::whole,
     state::{
         field::{ACCESS_KEY, ATTACHMENT, BOUNDARY, DELEGATION_DECISION, MEMBERSHIP, MFA_OWNER},

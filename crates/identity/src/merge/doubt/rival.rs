@@ -19,10 +19,9 @@ use wire::transaction::Meta;
 
 use super::{Change, Doubts, change, name, says_nothing, when::Cause};
 use crate::{
-    merge::{
-        marker,
-        reencrypted::{comparable, is_reencryption, is_same},
-    },
+    credentials::reencrypt::is_reencryption,
+    facts::marker,
+    merge::reencrypted::{comparable, is_same},
     state::field::{self, ACCESS_KEY_STATUS},
 };
 

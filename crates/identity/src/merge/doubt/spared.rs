@@ -7,9 +7,9 @@ use model::{KeyRef, UniqueId, UniqueIdKind};
 
 use super::Unsettled;
 use crate::{
-    merge::{fact::Fact, marker::Marker, reliance::fact_in},
+    facts::{fact::Fact, keys::fact_in, marker::Marker},
+    recycle_bin::entries::ONLY_ALLOWS,
     state::field::{BIN_ENTRY, NAME, TRUST_POLICY},
-    undelete::bin::ONLY_ALLOWS,
 };
 
 impl Unsettled {

@@ -9,7 +9,7 @@ use model::{Author, Credential, KeyRef, UniqueId, UniqueIdKind};
 
 use super::change::Change;
 use crate::{
-    merge::marker::Marker,
+    facts::marker::Marker,
     state::field::{self, SESSIONS_REVOKED},
 };
 

@@ -23,12 +23,12 @@ use super::{
     when::Cause,
 };
 use crate::{
-    merge::{marker::Marker, record::Record},
+    facts::{marker::Marker, record::Record},
     organizations::organization::whole,
+    reader::Contents,
     state::{
         entity::Entity,
         field::{self, HEAD, NAME},
-        index::Index,
     },
 };
 
@@ -88,13 +88,12 @@ impl Doubts {
     /// slots whose views must be made again.
     pub(crate) fn review(
         &mut self,
-        state: &State<Meta>,
-        index: &Index,
+        contents @ Contents { state, .. }: &Contents,
         (dot, deps): (Name, &VersionVector),
         record: Option<&Record>,
     ) -> BTreeSet<Box<[u8]>> {
         let Some(transaction) = self.unsettled.get(&dot).cloned() else { return BTreeSet::new() };
-        let documents = Documents::new(index, mem::take(&mut self.watches.parsed));
+        let documents = Documents::new(contents, mem::take(&mut self.watches.parsed));
         transaction
             .keys
             .iter()
@@ -129,7 +128,7 @@ impl Doubts {
     }
 
     /// Rechecks every unstable transaction, after two states were joined.
-    pub(crate) fn review_all(&mut self, state: &State<Meta>, index: &Index) {
+    pub(crate) fn review_all(&mut self, contents @ Contents { state, .. }: &Contents) {
         self.watch_all(state);
         let raced = |(dot, transaction): (Name, &Unsettled)| {
             if transaction.kept().next().is_some() {
@@ -140,7 +139,7 @@ impl Doubts {
         };
         let woken = self.unstable().filter_map(raced).collect();
         let races = self.unstable().flat_map(|(dot, it)| self.missed_races(dot, it)).collect();
-        let documents = Documents::new(index, Parsed::default());
+        let documents = Documents::new(contents, Parsed::default());
         let _views_are_made_again = self.recheck_each(state, documents, (woken, races), None);
     }
 

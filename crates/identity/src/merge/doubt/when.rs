@@ -8,7 +8,7 @@ use std::{slice, sync::Arc};
 use crdt::{Cause as _, Dot, Doubter, Name};
 use wire::transaction::Meta;
 
-use crate::merge::missed::NOT_FOUND;
+use crate::state::index::call_kind::NOT_FOUND;
 
 /// The transactions that together doubt another one. Nearly always there is one.
 #[derive(Clone, Debug)]

@@ -8,20 +8,17 @@ use super::{
     removal::{Owner, Part},
 };
 use crate::{
-    Identity,
+    Merged,
+    recycle_bin::{entries::any_member, former::former_members, record::KINDS},
     state::{
         entity::Entity,
         field::{self, HEAD, MEMBERSHIP, NAME},
-    },
-    undelete::{
-        bin::{any_member, by_name},
-        former_members,
-        record::KINDS,
+        index::bin_topics::by_name,
     },
 };
 
-pub(super) fn parts(
-    identity: &Identity,
+pub(crate) fn parts(
+    identity: &dyn Merged,
     account: AccountId,
     owner: &Owner,
     parts: &[Part],

@@ -11,17 +11,20 @@ use wire::{Message, v1};
 
 use super::marker::{self, Address, Item};
 use crate::{
-    Command, Identity,
-    command::rules::Values,
+    Merged,
+    call::{
+        rules::{CommandRules, Values},
+        writes::Writes,
+    },
     credentials::api_key,
+    facts::{fact::Fact, keys::fact_key},
     iam::{policy::aws::AwsPolicy, service_linked_role::service_in, timed::is_grant_write},
-    merge::{creation, fact::Fact, reliance::fact_key},
+    merge::creation,
     state::{
-        Writes,
         entity::{Entity, arn},
         field::{
-            self, ACCESS_KEY, ATTACHMENT, DEFAULT_VERSION, DELEGATION_DECISION, Field, HEAD,
-            MEMBERSHIP, MFA_OWNER, Missed, NAME, PATH, POLICY_VERSION,
+            self, ACCESS_KEY, ATTACHMENT, Addressed, DEFAULT_VERSION, Field, MEMBERSHIP, MFA_OWNER,
+            Missed, NAME, PATH,
         },
     },
 };
@@ -40,9 +43,9 @@ const BY_ARN: [UniqueIdKind; 4] = [
 const BY_ID: [UniqueIdKind; 3] = [UniqueIdKind::User, UniqueIdKind::Group, UniqueIdKind::Instance];
 
 /// Adds the markers to a command's sorted writes.
-pub(crate) fn follow(identity: &Identity, command: &Command, writes: &mut Vec<Write>) {
+pub(crate) fn follow(identity: &dyn Merged, rules: &CommandRules, writes: &mut Vec<Write>) {
     let account = writes.first().and_then(|write| Key::account_of(&write.key));
-    let gives = command.rules().values != Values::Reencrypts;
+    let gives = rules.values != Values::Reencrypts;
     let Some(account) = account.filter(|_| gives) else {
         return;
     };
@@ -71,7 +74,7 @@ pub(crate) fn follow_request(writes: &mut Writes, id: &str, (user, group): (Enti
 
 /// The state as it will be after the writes.
 struct After<'a> {
-    identity: &'a Identity,
+    identity: &'a dyn Merged,
     account: AccountId,
     writes: &'a [Write],
     /// The number of memberships that the writes give.
@@ -86,77 +89,95 @@ struct After<'a> {
 impl After<'_> {
     /// Follows the markers of one written value.
     fn look(&mut self, key: &[u8], value: &[u8]) -> Option<()> {
-        let row = Some(field::of(key)).filter(|row| row.missed != Missed::Unmarked)?;
+        let row = field::of(key);
+        let addressed = row.addressed()?;
         let KeyRef { id, tag, qualifier, .. } = KeyRef::from_bytes(key).ok()?;
         let item = || Item { tag, name: qualifier.to_owned() };
         // A later write to these slots already depends on the first.
         let (identity, is_stored) = (self.identity, self.renamed.is_some());
         let is_first = || is_stored || identity.state().get(key).is_empty();
-        let is_apart = !is_stored && row.missed == Missed::DoubtsSlot;
+        let is_apart = !is_stored && matches!(row.missed, Missed::DoubtsSlot(_));
         let is_named = tag != MEMBERSHIP.tag() || self.members <= MEMBERS_MAX;
         self.slot =
             if is_apart && is_named { format!(" {id} {tag} {qualifier}") } else { String::new() };
-        let creates = creation::is_whole(tag) || tag == POLICY_VERSION.tag();
-        if creates && !is_first() || tag == NAME.tag() && is_first() {
+        let creates = creation::is_whole(tag) || addressed == Addressed::AsVersion;
+        if creates && !is_first() || addressed == Addressed::AsRename && is_first() {
             return None;
         }
-        if tag == HEAD.tag() {
-            let item = if self.is_linked(id) { Item::linked_role() } else { Item::entity() };
-            self.by_name(id, &item);
-            if BY_ID.contains(&id.kind()?) {
-                self.by_id(id, &item);
+        match addressed {
+            Addressed::AsEntity => {
+                let item = if self.is_linked(id) { Item::linked_role() } else { Item::entity() };
+                self.by_name(id, &item);
+                if BY_ID.contains(&id.kind()?) {
+                    self.by_id(id, &item);
+                }
             }
-        } else if tag == NAME.tag() {
-            // Also for the same name, which would undo a concurrent rename.
-            self.look_at_renamed(id);
-        } else if row.is_user_credential() {
-            self.by_name_and_id(id, &item());
-            if !is_stored && api_key::id_in_slot(key).is_some() {
-                self.add(id, &Address::Id(UniqueId::root(self.account)), &item());
+            Addressed::AsRename => {
+                // Also for the same name, which would undo a concurrent rename.
+                self.look_at_renamed(id);
             }
-        } else if tag == ACCESS_KEY.tag() {
-            let owner = v1::AccessKey::decode(value).ok()?.owner.parse().ok()?;
-            self.by_name_and_id(owner, &Item::new(&ACCESS_KEY, id));
-        } else if tag == MFA_OWNER.tag() {
-            let owner = v1::Text::decode(value).ok()?.text.parse().ok()?;
-            for serial in self.arns(id) {
-                self.by_name_and_id(owner, &Item::new(&MFA_OWNER, serial));
-            }
-        } else if tag == POLICY_VERSION.tag() {
-            // No call can delete the default version.
-            if self.written(&DEFAULT_VERSION, id).is_none() {
+            Addressed::AsCredential => {
                 self.by_name_and_id(id, &item());
-            }
-        } else if tag == DELEGATION_DECISION.tag() {
-            v1::DelegationDecision::decode(value).ok()?.approval?;
-            self.by_id(id, &item());
-        } else if row.is_link() {
-            let (other, is_member) = (qualifier.parse().ok()?, tag == MEMBERSHIP.tag());
-            let (owner, target) = if is_member { (other, id) } else { (id, other) };
-            if is_member && self.is_new(owner) {
-                // A directory names both by id.
-                let item =
-                    if is_named { Item::new(&MEMBERSHIP, target) } else { Item::many_members() };
-                self.by_id(owner, &item);
-                if is_apart && is_named && value.is_empty() {
-                    self.by_id(owner, &Item::any_member());
+                if !is_stored && api_key::id_in_slot(key).is_some() {
+                    self.add(id, &Address::Id(UniqueId::root(self.account)), &item());
                 }
             }
-            // Another node may end the grant under the user's earlier name.
-            if is_member && is_apart && is_grant_write(key, Some(value)) && self.is_new(target) {
-                self.by_name_and_id(owner, &Item::grant_to(target));
+            Addressed::AsAccessKey => {
+                let owner = row.principal(value)?;
+                self.by_name_and_id(owner, &Item::new(&ACCESS_KEY, id));
             }
-            for item in self.links(tag, target) {
-                if is_grant_write(key, Some(value)) {
-                    self.by_name_and_id(owner, &item.grant());
-                }
-                match self.is_new(target) {
-                    true => self.by_name_and_id(owner, &item),
-                    false => self.by_name(owner, &item),
+            Addressed::AsDevice => {
+                let owner = row.principal(value)?;
+                for serial in self.arns(id) {
+                    self.by_name_and_id(owner, &Item::new(&MFA_OWNER, serial));
                 }
             }
-        } else {
-            self.by_name(id, &item());
+            Addressed::AsVersion => {
+                // No call can delete the default version.
+                if self.written(&DEFAULT_VERSION, id).is_none() {
+                    self.by_name_and_id(id, &item());
+                }
+            }
+            Addressed::AsApproval => {
+                v1::DelegationDecision::decode(value).ok()?.approval?;
+                self.by_id(id, &item());
+            }
+            Addressed::AsLink => self.look_at_link(key, value, (is_apart, is_named))?,
+            Addressed::AsNamed => self.by_name(id, &item()),
+        }
+        Some(())
+    }
+
+    /// `is_named` is false for a member of a call that adds too many to name each.
+    fn look_at_link(
+        &mut self,
+        key: &[u8],
+        value: &[u8],
+        (is_apart, is_named): (bool, bool),
+    ) -> Option<()> {
+        let KeyRef { id, tag, qualifier, .. } = KeyRef::from_bytes(key).ok()?;
+        let (other, is_member) = (qualifier.parse().ok()?, tag == MEMBERSHIP.tag());
+        let (owner, target) = if is_member { (other, id) } else { (id, other) };
+        if is_member && self.is_new(owner) {
+            // A directory names both by id.
+            let item = if is_named { Item::new(&MEMBERSHIP, target) } else { Item::many_members() };
+            self.by_id(owner, &item);
+            if is_apart && is_named && value.is_empty() {
+                self.by_id(owner, &Item::any_member());
+            }
+        }
+        // Another node may end the grant under the user's earlier name.
+        if is_member && is_apart && is_grant_write(key, Some(value)) && self.is_new(target) {
+            self.by_name_and_id(owner, &Item::grant_to(target));
+        }
+        for item in self.links(tag, target) {
+            if is_grant_write(key, Some(value)) {
+                self.by_name_and_id(owner, &item.grant());
+            }
+            match self.is_new(target) {
+                true => self.by_name_and_id(owner, &item),
+                false => self.by_name(owner, &item),
+            }
         }
         Some(())
     }

@@ -17,7 +17,7 @@ pub(super) enum Address {
 
 /// A thing that an entity has: the tag of its field, and its name in calls.
 #[derive(Clone, Debug)]
-pub(in crate::merge) struct Item {
+pub(crate) struct Item {
     pub(in crate::merge) tag: u16,
     pub(in crate::merge) name: String,
 }

@@ -6,11 +6,11 @@ use model::{Key, RoleName, UniqueId, UniqueIdKind, UserName};
 
 use super::marker::Item;
 use crate::{
-    Command, EntityName,
+    EntityName,
     authority::revocation::RevokeRoleSessions,
     authz::authorize::Extra,
     credentials::{access_key::Status, api_key},
-    directory::{GroupChange, Provision, Subject},
+    directory::Subject,
     iam::{
         access_request::{Decision, GRANT, REQUEST},
         attachment::Edge,
@@ -20,7 +20,6 @@ use crate::{
         policy::{PolicyArn, VersionOf},
         tag::RemoveTags,
         timed,
-        user_status::UserStatus,
     },
     organizations::scp,
     state::{
@@ -37,8 +36,8 @@ use crate::{
 pub(crate) struct Removal {
     /// The action that the command demands on the owner, if that is not its own.
     pub(super) action: Option<String>,
-    pub(super) owner: Owner,
-    pub(super) parts: Vec<Part>,
+    pub(crate) owner: Owner,
+    pub(crate) parts: Vec<Part>,
     /// The effect on a user that was just deleted, in case it returns.
     pub(super) offboards: Option<Offboarding>,
 }
@@ -65,7 +64,7 @@ pub(crate) enum Owner {
 }
 
 /// One thing that a removal takes away.
-pub(super) enum Part {
+pub(crate) enum Part {
     /// A field of the owner, whose qualifier is the item's name.
     Slot(Item),
     /// An item whose tombstone could remove more than the caller may. For example, the slot of an
@@ -92,7 +91,7 @@ pub(super) enum Part {
 }
 
 /// The entity to which a link leads from the owner.
-pub(super) enum Target {
+pub(crate) enum Target {
     Policy(PolicyArn),
     Member(UserName),
     Role(RoleName),
@@ -124,11 +123,11 @@ impl Target {
 }
 
 impl Removal {
-    fn of(owner: Owner, parts: impl IntoIterator<Item = Part>) -> Option<Self> {
+    pub(crate) fn of(owner: Owner, parts: impl IntoIterator<Item = Part>) -> Option<Self> {
         Some(Self { action: None, owner, parts: parts.into_iter().collect(), offboards: None })
     }
 
-    fn demanding(self, action: &str) -> Option<Self> {
+    pub(crate) fn demanding(self, action: &str) -> Option<Self> {
         Some(Self { action: Some(action.to_owned()), ..self })
     }
 }
@@ -165,12 +164,6 @@ pub(crate) fn denied_request(decision: &Decision) -> Option<Removal> {
 
 pub(crate) fn cancelled_request(decision: &Decision) -> Option<Removal> {
     marked(Owner::Requester, request(decision)?)?.demanding(REQUEST)
-}
-
-/// Returns the revocation in a command that a node refuses because it is already in force.
-pub(super) fn repeated(command: &Command) -> Option<Removal> {
-    let Command::AttachGuardRail(edge) = command else { return None };
-    Removal::of(Owner::Scp(edge.id.clone()), [Part::ScpLimit(edge.clone())])
 }
 
 pub(crate) fn slot<M>(owner: Owner, field: &Field<M>, qualifier: &str) -> Option<Removal> {
@@ -244,33 +237,6 @@ pub(crate) fn deprovisioned(Subject { kind, id }: &Subject) -> Option<Removal> {
     offboarded(Owner::Id(*id))?.demanding(&format!("iam:Delete{}", kind.word()))
 }
 
-pub(crate) fn provisioned(provision: &Provision) -> Option<Removal> {
-    // With any other change, the command reports the absence before it demands this action.
-    let is_authorized = matches!(provision, Provision::UpdateUser(..))
-        || matches!(provision, Provision::UpdateGroup(_, None, change) if only_removes(change));
-    in_provision(provision).filter(|_| is_authorized)
-}
-
-/// Returns the removal among a directory's changes.
-pub(super) fn in_provision(provision: &Provision) -> Option<Removal> {
-    match provision {
-        Provision::UpdateUser(id, _, change) | Provision::PatchUser(id, _, change, _) => {
-            (id.kind()? == UniqueIdKind::User && change.status? == UserStatus::Disabled)
-                .then_some(())?;
-            disabled(Owner::Id(*id))
-        }
-        Provision::UpdateGroup(id, _, change) | Provision::PatchGroup(id, _, change, _) => {
-            (id.kind()? == UniqueIdKind::Group).then_some(())?;
-            let members = change.remove.iter().copied().map(Part::MemberById);
-            let listed =
-                change.replace_with.iter().map(|it| it.union(&change.add).copied().collect());
-            let parts = members.chain(listed.map(Part::MembersBut));
-            Removal::of(Owner::Id(*id), parts)?.demanding("iam:RemoveUserFromGroup")
-        }
-        Provision::CreateUser(..) | Provision::CreateGroup(..) => None,
-    }
-}
-
 pub(crate) fn deleted_scp(scp::OneScp { id }: &scp::OneScp) -> Option<Removal> {
     slot(Owner::Scp(id.clone()), &GUARD_RAIL, id)
 }
@@ -309,7 +275,7 @@ pub(crate) fn device(serial: &str) -> Owner {
     Owner::Arn(UniqueIdKind::MfaDevice, serial.to_owned())
 }
 
-fn disabled(owner: Owner) -> Option<Removal> {
+pub(crate) fn disabled(owner: Owner) -> Option<Removal> {
     Removal { offboards: Some(Offboarding::Disables), ..entity(owner)? }.demanding("iam:UpdateUser")
 }
 
@@ -317,11 +283,6 @@ fn disabled(owner: Owner) -> Option<Removal> {
 fn request(decision: &Decision) -> Option<Item> {
     let id = decision.id.rsplit('/').next().filter(|id| u64::from_str_radix(id, 16).is_ok())?;
     Some(Item::new(&ACCESS_REQUEST, id))
-}
-
-fn only_removes(change: &GroupChange) -> bool {
-    let GroupChange { profile, add, remove, replace_with } = change;
-    profile.is_none() && add.is_empty() && (replace_with.is_some() || !remove.is_empty())
 }
 
 fn attachment<N: EntityName>(Edge { owner, policy }: &Edge<N>) -> (Owner, Target) {

@@ -16,31 +16,29 @@ use super::{
     Missed,
     marker::Item,
     name_in,
-    removal::{Offboarding, Owner, Part, Removal, Target, in_provision},
+    removal::{Offboarding, Owner, Part, Removal, Target},
 };
 use crate::{
-    Caller, Command, Ctx, Identity, NameKey,
+    Caller, Ctx, Merged, NameKey,
     authority::revocation,
     authz::authorize::{Extra, demand_entity},
+    call::rules::CommandRules,
     credentials::{api_key, service_credential::unknown_service},
+    facts::{fact::Fact, keys},
     iam::{
         timed::duration_key,
         user_status::{self, UserStatus},
     },
-    merge::{
-        fact::Fact,
-        footprint::without_copying,
-        reliance,
-        revocations::{CallKind, access, may_be_undone},
-    },
+    merge::revocations::{access, may_be_undone},
+    recycle_bin::former::{all_ids, deletions_of_name},
     state::{
         entity::Entity,
         field::{
-            self, ACCESS_KEY, ACCESS_KEY_STATUS, CREDENTIAL_STATUS, GUARD_RAIL, GUARD_RAIL_EDGE,
-            HEAD, MEMBERSHIP, MFA_OWNER, POLICY_VERSION, SESSIONS_REVOKED,
+            self, ACCESS_KEY, ACCESS_KEY_STATUS, Addressed, CREDENTIAL_STATUS, GUARD_RAIL,
+            GUARD_RAIL_EDGE, HEAD, MEMBERSHIP, MFA_OWNER, SESSIONS_REVOKED,
         },
+        index::call_kind::CallKind,
     },
-    undelete::{all_ids, deletions_of_name},
 };
 
 /// A call reaches at least so many deleted entities of one name.
@@ -57,17 +55,15 @@ enum Among {
 
 /// Extends the sorted writes of a successful removal to the deleted entities with its names.
 pub(crate) fn reach_namesakes(
-    identity: &Identity,
+    identity: &dyn Merged,
     ctx: &Ctx<'_>,
-    command: &Command,
+    (rules, removal): (&CommandRules, impl FnOnce() -> Option<Removal>),
     writes: &mut Vec<Write>,
 ) {
     let has_namesakes = !identity.index().crowded().is_empty();
-    let removal =
-        || if let Command::Provision(it) = command { in_provision(it) } else { command.removal() };
     let Some(removal) = has_namesakes.then(removal).flatten() else { return };
-    let mut missed = Missed::new(identity, ctx, command, &removal);
-    let live = without_copying(|| {
+    let mut missed = Missed::new(identity, ctx, rules, &removal);
+    let live = identity.without_copying(|| {
         missed.named(&removal.owner, Among::Living).find(|it| identity.may_exist(*it))
     });
     // A replacement that removes no member succeeds without the permission to remove one.
@@ -81,24 +77,24 @@ pub(crate) fn reach_namesakes(
         let slot = Key::from_bytes(key).ok().filter(|_| value.is_none());
         slot.is_some_and(|it| former.any(|old| access::limits(identity, &it, old.value.as_deref())))
     };
-    reliance::add(writes, missed.writes.finish().into_iter().filter(|it| !lifts(it)).collect());
+    keys::add(writes, missed.writes.finish().into_iter().filter(|it| !lifts(it)).collect());
 }
 
 /// Returns true if a removal by name may skip this deleted entity, so that `reject` must not bring
 /// it back. Otherwise, each call of a job that reuses one name would visit all earlier entities.
-pub(crate) fn may_skip(identity: &Identity, entity: Entity) -> bool {
-    without_copying(|| deletions_of_name(identity, entity).nth(NAMESAKES_MAX).is_some())
+pub(crate) fn may_skip(identity: &dyn Merged, entity: Entity) -> bool {
+    identity.without_copying(|| deletions_of_name(identity, entity).nth(NAMESAKES_MAX).is_some())
 }
 
 /// Returns true if a slot is empty through a write that may be undone without this call.
-pub(crate) fn may_return(identity: &Identity, call: (&Caller, &str), key: &[u8]) -> bool {
-    let sides = without_copying(|| identity.slot(key));
+pub(crate) fn may_return(identity: &dyn Merged, call: (&Caller, &str), key: &[u8]) -> bool {
+    let sides = identity.without_copying(|| identity.slot(key));
     sides.iter().all(|side| side.value.is_none())
         && sides.iter().any(|side| may_be_undone(identity, call, side))
 }
 
 /// Returns the MFA devices that may return to a user.
-pub(crate) fn devices(identity: &Identity, call: (&Caller, &str), user: Entity) -> Vec<Entity> {
+pub(crate) fn devices(identity: &dyn Merged, call: (&Caller, &str), user: Entity) -> Vec<Entity> {
     let taken = identity.doubts().taken_from(user.id).filter(|key| may_return(identity, call, key));
     let slots = taken.filter_map(|key| KeyRef::from_bytes(key).ok());
     let slots = slots.filter(|it| it.tag == MFA_OWNER.tag());
@@ -107,7 +103,7 @@ pub(crate) fn devices(identity: &Identity, call: (&Caller, &str), user: Entity) 
 
 /// Returns the permanent members that may return to a group, without the listed ones.
 pub(crate) fn members(
-    identity: &Identity,
+    identity: &dyn Merged,
     call: (&Caller, &str),
     group: UniqueId,
     listed: &BTreeSet<UniqueId>,
@@ -127,7 +123,7 @@ pub(crate) fn members(
 
 impl<'a> Missed<'a> {
     /// `live` is the owner that the node has, on which the command has authorized its caller.
-    pub(super) fn remove_returning(&mut self, removal: &Removal, live: Option<Entity>) {
+    pub(crate) fn remove_returning(&mut self, removal: &Removal, live: Option<Entity>) {
         let mut others = self.deleted(&removal.owner);
         let mut keys = Extra::from_iter(unknown_service(&self.action));
         for part in &removal.parts {
@@ -212,12 +208,13 @@ impl<'a> Missed<'a> {
         &Item { tag, ref name }: &Item,
     ) {
         let identity = self.identity;
-        if tag == MFA_OWNER.tag() {
+        let addressed = field::rules(tag).addressed();
+        if addressed == Some(Addressed::AsDevice) {
             let all = devices(identity, self.call(), owner).into_iter();
             for device in all.filter(|it| identity.face(*it).arn.as_str() == name) {
                 self.writes.remove_of(&MFA_OWNER, device.id, "");
             }
-        } else if tag == ACCESS_KEY.tag() {
+        } else if addressed == Some(Addressed::AsAccessKey) {
             let is_own = |key: &UniqueId| {
                 identity.doubts().taken_from(id).any(|it| *it == *ACCESS_KEY.key(account, *key))
             };
@@ -226,15 +223,19 @@ impl<'a> Missed<'a> {
             {
                 self.repeat(key, ACCESS_KEY_STATUS.tag(), "");
             }
-        } else if tag == field::TAG.tag() && !identity.may_exist(owner) {
+        } else if field::rules(tag).kind == field::Kind::Tag && !identity.may_exist(owner) {
             // A deletion leaves the tags to garbage collection.
             self.writes.put_bytes(&Key::new(account, id, tag, name), None);
-        } else if self.repeat(id, tag, if tag == HEAD.tag() { "" } else { name }) {
+        } else if self.repeat(
+            id,
+            tag,
+            if addressed == Some(Addressed::AsEntity) { "" } else { name },
+        ) {
             if field::rules(tag).is_user_credential() {
                 self.repeat(id, CREDENTIAL_STATUS.tag(), name);
             } else if tag == GUARD_RAIL.tag() {
                 self.writes.declare(id, Fact::ScpUnused(name));
-            } else if tag == HEAD.tag() || tag == POLICY_VERSION.tag() {
+            } else if matches!(addressed, Some(Addressed::AsEntity | Addressed::AsVersion)) {
                 self.writes.declare(id, Fact::Cleared);
             }
         }
@@ -270,7 +271,9 @@ impl<'a> Missed<'a> {
             match among {
                 Among::Living => Box::new(identity.index().living(&name)),
                 Among::Deleted => Box::new(
-                    identity.index().deleted_by_others(&name, CallKind::new(caller, action)),
+                    identity
+                        .index()
+                        .deleted_by_others(&name, CallKind::new(caller.author(), action)),
                 ),
             }
         };
@@ -304,6 +307,6 @@ impl<'a> Missed<'a> {
     }
 
     fn call(&self) -> (&'a Caller, &'static str) {
-        (self.ctx.caller, self.command.action())
+        (self.ctx.caller, self.rules.name)
     }
 }

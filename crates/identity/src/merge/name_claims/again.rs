@@ -14,9 +14,9 @@ use crdt::{Dot, Sibling, VersionVector, covers};
 use model::KeyRef;
 use wire::transaction::Meta;
 
-use super::{is_name, names};
 use crate::{
-    Claim, Identity, NameKey,
+    Claim, Merged, NameKey,
+    reader::names::{is_name, names},
     state::{
         entity::Entity,
         field::{HEAD, NAME},
@@ -34,7 +34,7 @@ pub(super) enum Tenure {
     New,
 }
 
-impl Identity {
+impl dyn Merged + '_ {
     /// Whether names have to be decided before all this is stable: what a stable write overwrote is
     /// forgotten.
     pub fn names_hold_back(&self, stable: &VersionVector) -> bool {

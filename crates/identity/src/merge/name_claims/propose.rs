@@ -9,13 +9,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use crdt::{Dot, NodeId, VersionVector, covers, dominates};
 use model::KeyRef;
 
-use super::names;
 use crate::{
-    Claim, Decision, Identity, NameKey,
-    merge::names::NAME_CLAIMS_MAX,
+    Claim, Decision, Merged, NameKey,
+    reader::names::names,
     state::{
         entity::Entity,
         field::{self, HEAD, NAME},
+        names::NAME_CLAIMS_MAX,
     },
 };
 
@@ -50,7 +50,7 @@ const TIDY_FROM: usize = 256;
 /// it, or a great many come at once.
 const UNSAFE_MAX: usize = 4096;
 
-impl Identity {
+impl dyn Merged + '_ {
     /// What to propose, if there is anything. `safe` is what a majority of the writers has on disk.
     /// Nothing else is claimed, or counts as given up: were it lost with the disks that have it, a
     /// name would be nobody's, or another's than that of who is called so everywhere. And nothing

@@ -8,10 +8,12 @@ use crdt::{NodeId, Sibling};
 use model::{AccountId, KeyRef, UniqueId};
 use wire::transaction::Meta;
 
-use super::{Undecided, is_name, names};
-use crate::state::{
-    entity::Entity,
-    field::{HEAD, NAME},
+use crate::{
+    reader::names::{Undecided, is_name, names},
+    state::{
+        entity::Entity,
+        field::{HEAD, NAME},
+    },
 };
 
 /// The claims of some entities that follow each other, about whose names nothing is decided.

@@ -5,8 +5,7 @@
 use crdt::{Dot, NodeId, VersionVector, covers, dominates};
 use model::{AccountId, UniqueId};
 
-use super::Undecided;
-use crate::{Identity, NameKey, state::entity::Entity};
+use crate::{Merged, NameKey, reader::names::Undecided, state::entity::Entity};
 
 /// Which names to ask about.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -73,23 +72,11 @@ impl NamesOf {
     }
 }
 
-impl Undecided {
-    fn has(&self, asked: &NamesOf) -> bool {
-        let of_node = |node: NodeId| {
-            self.of(node).any(|(seq, entity)| asked.asks(entity.account, Dot::new(node, seq)))
-        };
-        match asked {
-            NamesOf::Write(Dot { actor, counter: _ }) => of_node(*actor),
-            NamesOf::Account { .. } => self.0.keys().any(|node| of_node(*node)),
-        }
-    }
-}
-
-impl Identity {
+impl dyn Merged + '_ {
     /// What is decided about names. Names that were given up meanwhile are nobody's concern;
     /// a write that has not arrived may have given any.
     pub fn name_verdict(&self, asked: &NamesOf) -> NameVerdict {
-        if !asked.are_covered(self.state().vector()) || self.undecided().has(asked) {
+        if !asked.are_covered(self.state().vector()) || has_undecided(self.undecided(), asked) {
             return NameVerdict::Provisional;
         }
         let mut lost = Vec::new();
@@ -104,5 +91,15 @@ impl Identity {
             lost.extend(of_name.map(|claim| LostName { name: name.clone(), id: claim.id, holder }));
         }
         if lost.is_empty() { NameVerdict::Confirmed } else { NameVerdict::Lost(lost) }
+    }
+}
+
+fn has_undecided(undecided: &Undecided, asked: &NamesOf) -> bool {
+    let of_node = |node: NodeId| {
+        undecided.of(node).any(|(seq, entity)| asked.asks(entity.account, Dot::new(node, seq)))
+    };
+    match asked {
+        NamesOf::Write(Dot { actor, counter: _ }) => of_node(*actor),
+        NamesOf::Account { .. } => undecided.0.keys().any(|node| of_node(*node)),
     }
 }

@@ -7,15 +7,15 @@ use policy::{Document, DocumentKind, Effect};
 use wire::{Message, v1};
 
 use crate::{
-    Identity,
-    credentials::access_key::Status,
+    Merged,
+    credentials::access_key::is_inactive,
     organizations::organization::whole,
+    recycle_bin::former,
     state::field::{self, Access, GUARD_RAIL},
-    undelete,
 };
 
 /// Returns true if a slot's change from one value to another may give any principal more access.
-pub(crate) fn widens(identity: &Identity, key: &Key, [from, to]: [Option<&[u8]>; 2]) -> bool {
+pub(crate) fn widens(identity: &dyn Merged, key: &Key, [from, to]: [Option<&[u8]>; 2]) -> bool {
     let end = |value: Option<&[u8]>| {
         let tenure = v1::Tenure::decode(value.filter(|_| field::rules(key.field.tag).can_end())?);
         Some(tenure.ok()?.ends_ms.checked_sub(1).unwrap_or(u64::MAX))
@@ -27,19 +27,15 @@ pub(crate) fn widens(identity: &Identity, key: &Key, [from, to]: [Option<&[u8]>;
     gives && allows(identity, key, to) || lifts && limits(identity, key, from)
 }
 
-pub(crate) fn allows(identity: &Identity, key: &Key, value: Option<&[u8]>) -> bool {
+pub(crate) fn allows(identity: &dyn Merged, key: &Key, value: Option<&[u8]>) -> bool {
     value.is_some_and(|value| may_have(identity, key, value, Effect::Allow))
 }
 
-pub(crate) fn limits(identity: &Identity, key: &Key, value: Option<&[u8]>) -> bool {
+pub(crate) fn limits(identity: &dyn Merged, key: &Key, value: Option<&[u8]>) -> bool {
     value.is_some_and(|value| may_have(identity, key, value, Effect::Deny))
 }
 
-pub(crate) fn is_inactive(value: &[u8]) -> bool {
-    v1::Text::decode(value).is_ok_and(|status| status.text == Status::Inactive.word())
-}
-
-fn may_have(identity: &Identity, key: &Key, value: &[u8], effect: Effect) -> bool {
+fn may_have(identity: &dyn Merged, key: &Key, value: &[u8], effect: Effect) -> bool {
     let has_statement = |value: &[u8]| text_has(v1::Document::decode(value).ok(), effect);
     match field::rules(key.field.tag).access {
         Access::Allows => effect == Effect::Allow,
@@ -47,7 +43,7 @@ fn may_have(identity: &Identity, key: &Key, value: &[u8], effect: Effect) -> boo
         Access::Limits => effect == Effect::Deny,
         Access::ByStatements => has_statement(value),
         Access::ByTarget => match key.field.qualifier.parse() {
-            Ok(target) => undelete::may_have(identity, (key.account, target), effect),
+            Ok(target) => former::may_have(identity, (key.account, target), effect),
             Err(_) => {
                 let scp = GUARD_RAIL.key_of(key.account, whole(), &key.field.qualifier);
                 identity.slot(&scp).iter().filter_map(|it| it.value.as_deref()).any(has_statement)

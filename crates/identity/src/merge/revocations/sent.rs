@@ -12,19 +12,21 @@ use model::{Key, UniqueId};
 
 use super::may_be_undone;
 use crate::{
-    Caller, Command, ConflictKind, Identity,
-    command::rules::Values,
-    merge::{fact::Fact, footprint::Footprint, reliance::fact_key},
+    Caller, ConflictKind, Merged,
+    call::rules::{CommandRules, Values},
+    facts::{fact::Fact, footprint::Footprint, keys::fact_key},
     state::field,
 };
 
 /// Adds [`Fact::Sends`] to a command's sorted writes for each field in which they repeat a value.
 pub(in crate::merge) fn declare(
-    identity: &Identity,
-    (caller, command): (&Caller, &Command),
+    identity: &dyn Merged,
+    (caller, rules, is_removal): (&Caller, &CommandRules, impl Fn() -> bool),
     footprint: &Footprint,
     writes: &mut Vec<Write>,
 ) {
+    // Any other command may write a stored value again without the permission to set it.
+    let sends_its_values = || rules.values == Values::SendsValues || is_removal();
     let is_sent = |Write { key, value }: &Write| {
         let (row, value) = (field::of(key), value.as_deref());
         // An addition copies the end of a grant, also of one whose replacement may be undone.
@@ -33,7 +35,7 @@ pub(in crate::merge) fn declare(
         !may_end
             && (!footprint.has_read(key)
                 || footprint.sent.contains(key)
-                || (value.is_none() || row.can_restate(value)) && command.sends_its_values())
+                || (value.is_none() || row.can_restate(value)) && sends_its_values())
     };
     let equal = |Write { key, value }: &Write| {
         let value = value.clone();
@@ -41,7 +43,7 @@ pub(in crate::merge) fn declare(
     };
     let is_item = |it: &&Write| ConflictKind::of(field::of(&it.key).tag) != ConflictKind::Unknown;
     let repeats = |write: &&Write| {
-        equal(write).any(|side| may_be_undone(identity, (caller, command.action()), side))
+        equal(write).any(|side| may_be_undone(identity, (caller, rules.name), side))
     };
     let repeated = writes.iter().filter(is_item).filter(repeats).filter(|write| is_sent(write));
     let fields = repeated.filter_map(|it| Key::account_of(&it.key).zip(Key::tag_of(&it.key)));
@@ -56,12 +58,5 @@ pub(in crate::merge) fn declare(
             let at = writes.partition_point(|write| write.key < key);
             writes.insert(at, Write { key, value: None });
         }
-    }
-}
-
-impl Command {
-    /// Any other command may write a stored value again without the permission to set it.
-    pub(in crate::merge) fn sends_its_values(&self) -> bool {
-        self.rules().values == Values::SendsValues || self.is_removal()
     }
 }

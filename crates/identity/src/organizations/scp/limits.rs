@@ -13,24 +13,23 @@ use wire::v1;
 
 use super::{FULL_ACCESS, Target, arn_of, find, targets};
 use crate::{
-    Caller, Identity, Organization, Read,
-    authz::effective::everything,
+    Caller, Organization, Reader,
+    authz::{effective::everything, principal::OPERATOR},
     iam::service_linked_role,
-    merge::conflict::cause::OPERATOR,
     state::{
         entity::Entity,
-        field::{FULL_ACCESS_DETACHED, GUARD_RAIL, GUARD_RAIL_EDGE},
+        field::{FULL_ACCESS_DETACHED, GUARD_RAIL, GUARD_RAIL_EDGE, readings::InConflict},
         index::deny_all,
     },
 };
 
 /// The levels of guard rails that bind a caller; `None` if there are none.
-pub(crate) fn limits(identity: &Identity, caller: &Caller) -> Option<Vec<Vec<Source>>> {
+pub(crate) fn limits(identity: &dyn Reader, caller: &Caller) -> Option<Vec<Vec<Source>>> {
     binds(identity, caller).then(|| levels(identity, Some(caller.account)))?
 }
 
 /// Returns true if an SCP that is attached to the caller's account would limit the caller.
-pub(crate) fn binds(identity: &Identity, caller: &Caller) -> bool {
+pub(crate) fn binds(identity: &dyn Reader, caller: &Caller) -> bool {
     let is_services = |entity| service_linked_role::is_services(identity, entity);
     identity.organization().is_some_and(|all| all.management() != caller.account)
         && !caller.entity().is_some_and(is_services)
@@ -39,7 +38,10 @@ pub(crate) fn binds(identity: &Identity, caller: &Caller) -> bool {
 
 /// The levels of guard rails that bind an account's principals, or all accounts'; `None` if there
 /// are none.
-pub(crate) fn levels(identity: &Identity, account: Option<AccountId>) -> Option<Vec<Vec<Source>>> {
+pub(crate) fn levels(
+    identity: &dyn Reader,
+    account: Option<AccountId>,
+) -> Option<Vec<Vec<Source>>> {
     let organization = identity.organization()?;
     if Some(organization.management()) == account {
         return None;
@@ -52,15 +54,15 @@ pub(crate) fn levels(identity: &Identity, account: Option<AccountId>) -> Option<
 }
 
 /// What is attached to a place, unless that is full access alone.
-fn level(identity: &Identity, organization: &Organization, place: Entity) -> Option<Vec<Source>> {
-    let edges = identity.read_all(&GUARD_RAIL_EDGE, place);
-    let detached = identity.read(&FULL_ACCESS_DETACHED, place).is_possible();
+fn level(identity: &dyn Reader, organization: &Organization, place: Entity) -> Option<Vec<Source>> {
+    let edges = identity.narrow_all(&GUARD_RAIL_EDGE, place);
+    let detached = identity.narrow(&FULL_ACCESS_DETACHED, place);
     if edges.is_empty() && !detached {
         return None;
     }
-    let attached = |(id, edge): &(Box<str>, Read<v1::Edge>)| {
+    let attached = |(id, edge): &(Box<str>, Result<Option<v1::Edge>, InConflict>)| {
         let source = source(identity, organization, id);
-        Source { certain: source.certain && edge.must().is_some(), ..source }
+        Source { certain: source.certain && matches!(edge, Ok(Some(_))), ..source }
     };
     let mut sources: Vec<Source> = edges.iter().map(attached).collect();
     if !detached {
@@ -71,7 +73,7 @@ fn level(identity: &Identity, organization: &Organization, place: Entity) -> Opt
 
 /// A guard rail as a policy, beyond doubt unless it may be gone. One that is gone though it may be
 /// attached, since who detached it is doubted, denies everything: nobody knows what it forbade.
-fn source(identity: &Identity, organization: &Organization, id: &str) -> Source {
+fn source(identity: &dyn Reader, organization: &Organization, id: &str) -> Source {
     let label = SourceLabel::Managed { arn: arn_of(organization, id) };
     if id == FULL_ACCESS {
         return Source { label, ..everything() };
@@ -87,7 +89,7 @@ fn source(identity: &Identity, organization: &Organization, id: &str) -> Source 
 }
 
 /// A guard rail that may exist, as a policy, and the accounts that it may bind.
-pub(crate) fn reach(identity: &Identity, id: &str) -> Option<(Source, BTreeSet<AccountId>)> {
+pub(crate) fn reach(identity: &dyn Reader, id: &str) -> Option<(Source, BTreeSet<AccountId>)> {
     let organization = identity.organization()?;
     if id != FULL_ACCESS {
         find(identity, organization, id).ok()?;
@@ -104,7 +106,7 @@ pub(crate) fn reach(identity: &Identity, id: &str) -> Option<(Source, BTreeSet<A
 }
 
 /// All that [`limits`] of an account are read from.
-pub(crate) fn rest_on(identity: &Identity, account: AccountId) -> Vec<Entity> {
+pub(crate) fn rest_on(identity: &dyn Reader, account: AccountId) -> Vec<Entity> {
     let organization = identity.organization().filter(|of| of.management() != account);
     let places = |of| [Target::Root, Target::Account(account)].map(|target| target.place(of));
     organization.map(places).into_iter().flatten().collect()

@@ -13,10 +13,11 @@ use wire::v1;
 
 use super::{find, find_own, permit};
 use crate::{
-    Ctx, Error, Identity, Listing, Organization, Outcome, Quota, Read, Reply,
+    Ctx, Error, Listing, Organization, Outcome, Quota, Read, Reader, Reply,
     authz::authorize::{Extra, request_tags, tag_keys},
+    call::writes::Writes,
     iam::tag::{AddTags, ListTags, RemoveTags, Tag, check},
-    state::{Writes, entity::Entity, field::GUARD_RAIL_TAG},
+    state::{entity::Entity, field::GUARD_RAIL_TAG},
 };
 
 /// The tag's place among those of all guard rails.
@@ -25,24 +26,30 @@ pub(crate) fn tag_qualifier(id: &str, fold: &str) -> String {
 }
 
 /// The tags that a guard rail may have, by folded key.
-fn of(identity: &Identity, organization: &Organization, id: &str) -> Vec<(String, Read<v1::Tag>)> {
-    let own = |(place, tag): (Box<str>, Read<v1::Tag>)| {
-        Some((place.strip_prefix(id)?.strip_prefix(' ')?.to_owned(), tag))
-    };
-    let all = identity.read_all(&GUARD_RAIL_TAG, organization.entity());
-    all.into_iter().filter_map(own).collect()
+fn of(
+    identity: &dyn Reader,
+    organization: &Organization,
+    id: &str,
+) -> Vec<(String, Read<v1::Tag>)> {
+    own(id, identity.read_all(&GUARD_RAIL_TAG, organization.entity())).collect()
+}
+
+/// Selects the tags of one SCP, by their folded keys.
+fn own<T>(id: &str, all: Vec<(Box<str>, T)>) -> impl Iterator<Item = (String, T)> {
+    let fold = move |place: &str| Some(place.strip_prefix(id)?.strip_prefix(' ')?.to_owned());
+    all.into_iter().filter_map(move |(place, tag)| Some((fold(&place)?, tag)))
 }
 
 /// The condition keys of a guard rail's tags.
-pub(super) fn resource_tags(identity: &Identity, id: &str) -> Extra {
+pub(super) fn resource_tags(identity: &dyn Reader, id: &str) -> Extra {
     let Some(organization) = identity.organization() else { return Extra::new() };
-    let condition = |(fold, tag): (String, Read<v1::Tag>)| match tag.must() {
+    let condition = |(fold, tag): (String, Option<v1::Tag>)| match tag {
         Some(v1::Tag { key, value }) => {
-            (format!("aws:ResourceTag/{key}"), ContextValue::Known(vec![value.clone()]))
+            (format!("aws:ResourceTag/{key}"), ContextValue::Known(vec![value]))
         }
         None => (format!("aws:ResourceTag/{fold}"), ContextValue::Unknown),
     };
-    of(identity, organization, id).into_iter().map(condition).collect()
+    own(id, identity.narrow_all(&GUARD_RAIL_TAG, organization.entity())).map(condition).collect()
 }
 
 /// Writes tags of a guard rail.
@@ -57,7 +64,7 @@ pub(super) fn put(writes: &mut Writes, organization: &Organization, id: &str, ta
 /// Removes all tags of a guard rail that is deleted.
 pub(super) fn remove_all(
     writes: &mut Writes,
-    identity: &Identity,
+    identity: &dyn Reader,
     organization: &Organization,
     id: &str,
 ) {
@@ -67,7 +74,7 @@ pub(super) fn remove_all(
 }
 
 /// The tags that a guard rail is shown to have.
-pub(super) fn shown(identity: &Identity, organization: &Organization, id: &str) -> Vec<Tag> {
+pub(super) fn shown(identity: &dyn Reader, organization: &Organization, id: &str) -> Vec<Tag> {
     of(identity, organization, id).iter().filter_map(|(_, tag)| show(tag)).collect()
 }
 
@@ -77,7 +84,7 @@ fn show(tag: &Read<v1::Tag>) -> Option<Tag> {
 }
 
 pub(crate) fn add(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     AddTags { owner: id, tags }: &AddTags<String>,
 ) -> Result<Outcome, Error> {
@@ -93,7 +100,7 @@ pub(crate) fn add(
 }
 
 pub(crate) fn remove(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     RemoveTags { owner: id, keys }: &RemoveTags<String>,
 ) -> Result<Outcome, Error> {
@@ -109,7 +116,7 @@ pub(crate) fn remove(
 }
 
 pub(crate) fn list(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     ListTags { owner: id, page }: &ListTags<String>,
 ) -> Result<Listing<Tag>, Error> {
@@ -120,20 +127,4 @@ pub(crate) fn list(
     }
     let shown = |(fold, tag): (String, Read<v1::Tag>)| Some((fold, show(&tag)?));
     Ok(page.cut(of(identity, organization, id).into_iter().filter_map(shown)))
-}
-
-/// The call that gives a guard rail the tag that a place is for, or takes it away.
-pub(crate) fn tag_call(place: &str, tag: Option<&v1::Tag>) -> Option<crate::Command> {
-    let (owner, fold) = place.split_once(' ')?;
-    let owner = owner.to_owned();
-    Some(match tag {
-        Some(v1::Tag { key, value }) => {
-            let tags = vec![Tag { key: key.parse().ok()?, value: value.parse().ok()? }];
-            crate::Command::TagGuardRail(AddTags { owner, tags })
-        }
-        None => {
-            let keys = vec![fold.parse().ok()?];
-            crate::Command::UntagGuardRail(RemoveTags { owner, keys })
-        }
-    })
 }

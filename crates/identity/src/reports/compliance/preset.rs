@@ -7,7 +7,7 @@
 use model::{Credential, Timestamp, UniqueId, UniqueIdKind};
 
 use super::{DAYS_MAX, HISTORY_MIN, Held, Inventory, Kind, LENGTH_MIN, Owner};
-use crate::{Caller, Identity, credentials::password_policy::PasswordPolicy};
+use crate::{Caller, Reader, credentials::password_policy::PasswordPolicy};
 
 /// The starting point for an account without a policy. Users must be able to replace a password
 /// that the preset expires.
@@ -46,7 +46,7 @@ impl Change {
     }
 
     /// Whether a new plan would still contain this call. It reads at most one user.
-    pub fn is_due(&self, identity: &Identity, caller: &Caller, now: Timestamp) -> bool {
+    pub fn is_due(&self, identity: &dyn Reader, caller: &Caller, now: Timestamp) -> bool {
         let user = match self.user() {
             Some(name) => identity.find(caller.account, UniqueIdKind::User, name),
             None => caller.entity().filter(|it| it.id.kind() == Some(UniqueIdKind::User)),

@@ -1,12 +1,14 @@
 //! The columns of the table of fields, and the questions that other modules ask of a row.
 //!
 //! **Invariants.** No column has a default. `authority`, `markers`, `purpose`, `restates`,
-//! `imported`, `kind` and `deletion` decide on doubt, so a changed answer needs a feature level.
+//! `imported`, `kind`, `deletion`, `missed`, `names`, `implies` and `serves` decide on doubt, so a
+//! changed answer needs a feature level.
 
-use model::UniqueIdKind;
+use model::{UniqueId, UniqueIdKind};
 use policy::DocumentKind;
 
-use crate::{ConflictKind, Quota, credentials::reencrypt::SecretField};
+use super::secrets::SecretField;
+use crate::{ConflictKind, Quota};
 
 /// One row of the table.
 pub(crate) struct Rules {
@@ -14,9 +16,9 @@ pub(crate) struct Rules {
     pub(crate) tag: u16,
     #[cfg_attr(not(test), expect(dead_code, reason = "a test generates the manual's page"))]
     pub(crate) about: &'static str,
-    /// The narrow reading of conflicting values, which the field's readers implement.
+    /// The name of the field's [narrow reading](super::readings), and its effect in words.
     #[cfg_attr(not(test), expect(dead_code, reason = "a test generates the manual's page"))]
-    pub(crate) reads: &'static str,
+    pub(crate) reads: (&'static str, &'static str),
     /// The feature level that introduced the field.
     pub(crate) since: u32,
     pub(crate) kind: Kind,
@@ -39,10 +41,77 @@ pub(crate) struct Rules {
     pub(crate) shown: Option<u8>,
     /// For a lasting credential, the word in the list of those that a user created.
     pub(crate) creator: Option<&'static str>,
-    /// The quotas that concurrent calls can exceed together: the type of owner if it matters, the
-    /// quota, and the counted things in words.
-    pub(crate) limits: &'static [(Option<UniqueIdKind>, Quota, &'static str)],
+    pub(crate) limits: Limited,
     pub(crate) access: Access,
+    pub(crate) names: Names,
+    pub(crate) implies: Implies,
+    pub(crate) serves: Serves,
+}
+
+/// The quotas that concurrent calls can exceed together.
+#[derive(Clone, Copy)]
+pub(crate) enum Limited {
+    NoQuota,
+    Quotas(Counts, &'static [Limit]),
+}
+
+/// The type of owner if it matters, the quota, and the counted things in words.
+pub(crate) type Limit = (Option<UniqueIdKind>, Quota, &'static str);
+
+/// The things that count against one quota.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Counts {
+    /// The owner's slots of the field.
+    Slots,
+    /// The same, and the built-in SCP unless it is detached.
+    WithFullAccess,
+    /// The owner's credentials for one service.
+    ByService,
+    /// The slots whose qualifier begins with one SCP's id.
+    ByScp,
+    /// The characters of the owner's documents.
+    Characters,
+    /// The access keys that name the owner.
+    OwnedKeys,
+    /// The MFA devices that name the owner.
+    OwnedDevices,
+}
+
+/// The name in a value that the merge follows, with the function that decodes it.
+#[derive(Clone, Copy)]
+pub(crate) enum Names {
+    NoName,
+    /// The id of the principal that has this access key or device, or gave this approval.
+    Principal(fn(&[u8]) -> Option<String>),
+    /// A name that only one entity or SCP may have.
+    Unique(fn(&[u8]) -> Option<String>),
+}
+
+/// The earlier call that made a write possible. `call/preconditions.rs` declares it as a fact.
+#[derive(Clone, Copy)]
+pub(crate) enum Implies {
+    NoFact,
+    /// The previous holder gave up the name.
+    VacatedName,
+    /// The write frees the policy that the slot named, for a later deletion.
+    ClearedPolicy,
+    /// The owner gains an MFA device.
+    NewDevice,
+    /// A removal frees both ends of the link.
+    ClearedEnds,
+    /// A removal ends a grant, and a later addition follows that removal.
+    GrantEnd,
+}
+
+/// The new values under which a call that relied on the old one stays valid.
+#[derive(Clone, Copy)]
+#[expect(clippy::enum_variant_names, reason = "the table names the variants without their type")]
+pub(crate) enum Serves {
+    IfEqual,
+    IfLonger,
+    IfTrustsMore,
+    /// The grant has the same start, and ends no earlier.
+    IfExtended,
 }
 
 /// The effect of a value on access, compared with an empty slot. A decision about a conflict uses
@@ -204,9 +273,30 @@ pub(crate) enum MarkerRule {
 pub(crate) enum Missed {
     /// No call removes it by name, or that call can always write the slot's tombstone.
     Unmarked,
-    DoubtsCall,
+    DoubtsCall(Addressed),
     /// The rest of the call does not depend on this slot.
-    DoubtsSlot,
+    DoubtsSlot(Addressed),
+}
+
+/// The way in which the call that removes an item names it.
+#[derive(Clone, Copy, PartialEq, Eq)]
+#[expect(clippy::enum_variant_names, reason = "the table names the variants without their type")]
+pub(crate) enum Addressed {
+    /// By its entity's name and its qualifier.
+    AsNamed,
+    AsEntity,
+    /// A rename moves the entity away from the removals that use its new name.
+    AsRename,
+    /// By the names or ids of both ends.
+    AsLink,
+    AsVersion,
+    /// By its user and its id. The id of an API key is enough.
+    AsCredential,
+    AsAccessKey,
+    /// By its user and its serial number.
+    AsDevice,
+    /// By the id of its delegation request.
+    AsApproval,
 }
 
 /// The writes that a caller can send in full, so that they are no copies of equal stored ones.
@@ -294,7 +384,33 @@ impl Rules {
 
     /// Returns true if the value has a name that must be unique.
     pub(crate) fn holds_name(&self) -> bool {
-        matches!(self.kind, Kind::Name | Kind::Scp)
+        matches!(self.names, Names::Unique(_))
+    }
+
+    pub(crate) fn unique_name(&self, value: &[u8]) -> Option<String> {
+        if let Names::Unique(decode) = self.names { decode(value) } else { None }
+    }
+
+    /// Returns the principal that has an access key or a device, or that gave an approval.
+    pub(crate) fn principal(&self, value: &[u8]) -> Option<UniqueId> {
+        if let Names::Principal(decode) = self.names { decode(value)?.parse().ok() } else { None }
+    }
+
+    /// Returns the way in which a removal names the item, if the merge follows missed removals.
+    pub(crate) fn addressed(&self) -> Option<Addressed> {
+        if let Missed::DoubtsCall(it) | Missed::DoubtsSlot(it) = self.missed {
+            Some(it)
+        } else {
+            None
+        }
+    }
+
+    pub(crate) fn quotas(&self) -> &'static [Limit] {
+        if let Limited::Quotas(_, all) = self.limits { all } else { &[] }
+    }
+
+    pub(crate) fn counts(&self) -> Counts {
+        if let Limited::Quotas(counts, _) = self.limits { counts } else { Counts::Slots }
     }
 
     /// Returns the type of entity that the qualifier links to.

@@ -5,36 +5,45 @@
 
 use model::UniqueIdKind::{Group, Policy, Role, User};
 use policy::DocumentKind::{Identity, Session, Trust};
-use wire::v1;
+use wire::{Message as _, v1};
 
 pub(crate) use self::{
     accounts::fields::*, credentials::fields::*, entities::fields::*, records::fields::*,
 };
 use super::{
-    Access::*, Authority::*, Conflict::*, Content::*, Creation::*, Deletion::*, Field, Kind::*,
-    MarkerRule::*, Missed::*, Preview::*, Purpose::*, Restates::*, Rules, Safe::*, Undelete::*,
-    Whole::*,
+    Access::*, Addressed::*, Authority::*, Conflict::*, Content::*, Counts::*, Creation::*,
+    Deletion::*, Implies::*, Kind::*, Limited::*, MarkerRule::*, Missed::*, Names::*, Narrowed,
+    Preview::*, Purpose::*, Restates::*, Rules, Safe::*, Serves::*, Undelete::*, Whole::*,
+    readings, secrets,
 };
-use crate::{ConflictKind as K, Quota, credentials::reencrypt};
+use crate::{ConflictKind as K, Quota};
 
-/// A `view` reads some or all of a field's slots as a second message.
+/// `reads` names a function in [`readings`], and says in words how a conflict then acts. A `view`
+/// reads some or all of a field's slots as a second message.
 macro_rules! fields {
     ($(
         #[doc = $doc:literal]
-        $name:ident: $message:ty = $tag:literal $(, view $view:ident: $viewed:ty)? {
+        $name:ident: $message:ty = $tag:literal
+        $(, view $view:ident: $viewed:ty as $view_reading:ident)? {
+            reads: $reading:ident($reads:literal),
             $($column:ident: $answer:expr,)*
         }
     )*) => {
         pub(super) const ROWS: &[Rules] = &[$(
-            Rules { name: stringify!($name), tag: $tag, about: $doc, $($column: $answer),* }
+            Rules {
+                name: stringify!($name), tag: $tag, about: $doc,
+                reads: (stringify!($reading), $reads), $($column: $answer),*
+            }
         ),*];
 
         pub(super) mod fields {
-            use super::{Field, v1};
+            use super::{Narrowed, readings, v1};
             $(
                 #[doc = $doc]
-                pub(crate) const $name: Field<$message> = Field::new($tag);
-                $(pub(crate) const $view: Field<$viewed> = Field::new($tag);)?
+                pub(crate) const $name: Narrowed<$message, readings::$reading> =
+                    Narrowed::new($tag);
+                $(pub(crate) const $view: Narrowed<$viewed, readings::$view_reading> =
+                    Narrowed::new($tag);)?
             )*
         }
     };
@@ -55,7 +64,7 @@ pub(super) const UNKNOWN: Rules = Rules {
     name: "UNKNOWN",
     tag: 0,
     about: UNNAMED,
-    reads: "Not read.",
+    reads: ("", "Not read."),
     since: 1,
     kind: Value,
     content: Plain,
@@ -72,8 +81,11 @@ pub(super) const UNKNOWN: Rules = Rules {
     preview: Copied,
     shown: None,
     creator: None,
-    limits: &[],
+    limits: NoQuota,
     access: Either,
+    names: NoName,
+    implies: NoFact,
+    serves: IfEqual,
 };
 
 /// The rows by tag. A tag above 255 needs a longer array.
@@ -90,3 +102,19 @@ pub(super) static BY_TAG: [&Rules; 256] = {
     }
     all
 };
+
+fn text(value: &[u8]) -> Option<String> {
+    Some(v1::Text::decode(value).ok()?.text)
+}
+
+fn document_name(value: &[u8]) -> Option<String> {
+    Some(v1::Document::decode(value).ok()?.name)
+}
+
+fn key_owner(value: &[u8]) -> Option<String> {
+    Some(v1::AccessKey::decode(value).ok()?.owner)
+}
+
+fn approver(value: &[u8]) -> Option<String> {
+    Some(v1::DelegationDecision::decode(value).ok()?.approval?.principal)
+}

@@ -44,7 +44,7 @@ const QUESTIONS: &[Question] = &[
     ("restated removal", |it| yes(it.can_restate(None))),
     ("restated value", |it| yes(it.can_restate(Some(b"")))),
     ("follows missed removals", |it| yes(it.missed != Missed::Unmarked)),
-    ("missed apart", |it| yes(it.missed == Missed::DoubtsSlot)),
+    ("missed apart", |it| yes(matches!(it.missed, Missed::DoubtsSlot(_)))),
     ("user credential", |it| yes(it.is_user_credential())),
     ("decides in a preview", |it| yes(it.preview == Preview::Decides)),
     ("bounds in a preview", |it| yes(it.preview == Preview::Bounds)),
@@ -54,7 +54,7 @@ const QUESTIONS: &[Question] = &[
     ("creation", |it| value(Some(it.creation).filter(|it| *it != Creation::Separate))),
     ("identity policy", |it| yes(it.document() == Some(DocumentKind::Identity))),
     ("secret", |it| yes(it.secret().is_some())),
-    ("limits", |it| value(Some(it.limits).filter(|all| !all.is_empty()))),
+    ("limits", |it| value(Some(it.quotas()).filter(|all| !all.is_empty()))),
     ("identifies", |it| yes(it.identifies())),
     ("claims a name", |it| yes(it.claims_name())),
     ("releases a name", |it| yes(it.releases_name())),
@@ -100,15 +100,18 @@ fn the_answers_of_each_row_fit_together() {
 fn the_page_of_fields_is_current() {
     let mut page = String::from(
         "# Fields\n\n\
-         A test generates this page from `identity/src/state/field/table`. The last column is the \
-         [narrow reading](merging.md) of\nconflicting values. \"As a document\" means that every \
+         A test generates this page from `identity/src/state/field/table`. The last two \
+         columns are the\n[narrow reading](merging.md) of conflicting values: its function in \
+         `state/field/readings.rs`, and its effect.\n\
+         \"As a document\" means that every \
          sibling must allow, and that any may deny. If one sibling is a removal,\nonly the denials \
          count. An entity that has lost its name, or shares it undecided, reads as if its `HEAD` \
          were in conflict.\n\n\
-         | Tag | Field | Content | In conflict |\n|---|---|---|---|\n",
+         | Tag | Field | Content | Reading | In conflict |\n|---|---|---|---|---|\n",
     );
     for Rules { tag, name, about, reads, .. } in table::BY_TAG.iter().filter(|it| it.tag > 0) {
-        page += &format!("| {tag} | `{name}` |{about} | {reads} |\n");
+        let (function, effect) = reads;
+        page += &format!("| {tag} | `{name}` |{about} | `{function}` | {effect} |\n");
     }
     expect_file!["../../../../../docs/design/fields.md"].assert_eq(&page);
 }

@@ -3,20 +3,21 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crdt::Sibling;
-use model::{KeyRef, Timestamp};
+use model::{KeyRef, Timestamp, UniqueId};
 use wire::{transaction::Meta, v1};
 
 use super::Index;
-use crate::{
-    credentials::api_key,
-    iam::timed::Link,
-    state::{
-        entity::Entity,
-        field::{self, SERVICE_CREDENTIAL},
-        read::read,
-    },
+use crate::state::{
+    entity::Entity,
+    field::{self, SERVICE_CREDENTIAL},
+    read::read,
 };
 
+/// The start of an API key's id.
+pub(crate) const API_KEY_PREFIX: &str = "APIK";
+
+/// A holder, and its group, policy or API key.
+type Link = (Entity, UniqueId);
 type ByTime = BTreeMap<Timestamp, BTreeSet<Link>>;
 
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -71,10 +72,10 @@ impl Index {
 /// Passes on the ends that a slot holds.
 pub(super) fn of_slot(key: &KeyRef<'_>, siblings: &[Sibling<Meta>], mut each: impl FnMut(End)) {
     let KeyRef { account, id, tag, qualifier } = *key;
-    let is_api_key = tag == SERVICE_CREDENTIAL.tag() && qualifier.starts_with(api_key::ID_PREFIX);
+    let is_api_key = tag == SERVICE_CREDENTIAL.tag() && qualifier.starts_with(API_KEY_PREFIX);
     let mut add = |ms: u64| {
         if let Some(target) = qualifier.parse().ok().filter(|_| ms > 0) {
-            let link = Link { holder: Entity { account, id }, target };
+            let link = (Entity { account, id }, target);
             each(End { at: Timestamp::from_ms(ms), link, is_api_key });
         }
     };

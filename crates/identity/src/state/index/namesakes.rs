@@ -9,10 +9,9 @@ use std::collections::BTreeMap;
 
 use model::{AccountId, UniqueId};
 
-use super::Index;
+use super::{Index, call_kind::CallKind};
 use crate::{
     NameKey,
-    merge::revocations::CallKind,
     state::small_set::{SmallSet, take},
 };
 

@@ -14,8 +14,8 @@ use crdt::Sibling;
 use model::{AccountId, KeyRef, UniqueId, UniqueIdKind};
 use wire::transaction::Meta;
 
-use super::{Entry, Index, entries};
-use crate::{NameKey, merge::over_limit::Counted};
+use super::{Entry, Index, counted::Counted, entries};
+use crate::NameKey;
 
 /// What some slots contribute that follow each other.
 #[derive(Default)]

@@ -13,12 +13,12 @@ use wire::v1;
 
 use super::{DelegationRequest, Parameter, ParameterKind, Permissions, template};
 use crate::{
-    Ctx, Identity, Read,
+    Ctx, Read, Reader,
     state::{
         entity::Entity,
         field::{
             DELEGATED_POLICY, DELEGATION_CHANGED, DELEGATION_DECISION, DELEGATION_NOTES,
-            DELEGATION_OWNER, DELEGATION_REQUEST, DELEGATION_TOKEN, HEAD,
+            DELEGATION_OWNER, DELEGATION_REQUEST, DELEGATION_TOKEN, HEAD, readings::Versions,
         },
     },
 };
@@ -86,16 +86,18 @@ pub(super) struct Grant {
 
 /// A request that may exist.
 pub(super) struct Found<'a> {
-    identity: &'a Identity,
+    identity: &'a dyn Reader,
     /// The half in the account that asks.
     asks: Entity,
     asked: Read<v1::DelegationRequest>,
+    /// The request, if a decision may rely on it.
+    certain: Option<v1::DelegationRequest>,
     /// The accounts that may have taken it on.
     takers: Vec<AccountId>,
 }
 
 impl<'a> Found<'a> {
-    pub(super) fn of(identity: &'a Identity, id: &str) -> Option<Self> {
+    pub(super) fn of(identity: &'a dyn Reader, id: &str) -> Option<Self> {
         let id: UniqueId = id.parse().ok()?;
         if id.kind() != Some(UniqueIdKind::DelegationRequest) {
             return None;
@@ -107,7 +109,8 @@ impl<'a> Found<'a> {
         })?;
         let taken = |half: &Entity| identity.read(&DELEGATION_OWNER, *half).is_possible();
         let takers = halves().filter(taken).map(|half| half.account).collect();
-        Some(Self { identity, asks, asked, takers })
+        let certain = identity.narrow(&DELEGATION_REQUEST, asks);
+        Some(Self { identity, asks, asked, certain, takers })
     }
 
     pub(super) fn id(&self) -> UniqueId {
@@ -121,7 +124,7 @@ impl<'a> Found<'a> {
 
     /// What was asked for, if that is beyond doubt.
     pub(super) fn asked(&self) -> Option<&v1::DelegationRequest> {
-        self.asked.must().filter(|_| self.identity.can_act(self.asks))
+        self.certain.as_ref().filter(|_| self.identity.can_act(self.asks))
     }
 
     /// Whether an account may know of it: that which asks, that which is asked, and anyone while
@@ -158,7 +161,7 @@ impl<'a> Found<'a> {
     /// Who took it on, beyond doubt.
     pub(super) fn owner(&self) -> Option<v1::DelegationOwner> {
         let half = self.answers().filter(|half| self.identity.can_act(*half))?;
-        self.identity.read(&DELEGATION_OWNER, half).must().cloned()
+        self.identity.narrow(&DELEGATION_OWNER, half)
     }
 
     pub(super) fn shown_owner(&self) -> Option<v1::DelegationOwner> {
@@ -190,14 +193,14 @@ impl<'a> Found<'a> {
     /// remains.
     pub(super) fn answer(&self) -> Answer {
         let halves = self.takers.iter().map(|account| Entity { account: *account, ..self.asks });
-        let decisions = halves.map(|half| self.identity.read(&DELEGATION_DECISION, half));
-        let decisions: Vec<Read<v1::DelegationDecision>> = decisions.collect();
-        let mut all = decisions.iter().flat_map(Read::may);
+        let decisions = halves.map(|half| self.identity.narrow(&DELEGATION_DECISION, half));
+        let decisions: Vec<Versions<v1::DelegationDecision>> = decisions.collect();
+        let mut all = decisions.iter().flat_map(|it| &it.values);
         if let Some(rejected) = all.find(|decision| decision.approval.is_none()) {
             return Answer::Rejected(rejected.reason.clone());
         }
         let approval = match decisions.as_slice() {
-            [decision] => decision.must().and_then(|decision| decision.approval.clone()),
+            [decision] => decision.only().and_then(|decision| decision.approval.clone()),
             _ => None,
         };
         let digest = self.owner().and_then(|_| self.digest());
@@ -210,16 +213,12 @@ impl<'a> Found<'a> {
     /// When the token was sent by who may, first; `None` if it may not have been.
     fn sent(&self) -> Option<Timestamp> {
         let (asked, owner) = (self.asked()?, self.owner()?);
-        let sent = self.identity.read(&DELEGATION_TOKEN, self.answers()?);
-        if let Read::Contested(sides) = &sent
-            && sides.contains(&None)
-        {
-            return None;
-        }
+        let sent = self.identity.narrow(&DELEGATION_TOKEN, self.answers()?);
+        sent.is_certain.then_some(())?;
         let counts = |token: &&v1::DelegationToken| {
             !asked.only_send_by_owner || token.user_id == owner.user_id
         };
-        sent.may().filter(counts).map(|token| token.sent_ms).min().map(Timestamp::from_ms)
+        sent.values.iter().filter(counts).map(|token| token.sent_ms).min().map(Timestamp::from_ms)
     }
 
     /// What is delegated, if something is.
@@ -259,8 +258,7 @@ impl<'a> Found<'a> {
     /// When those who were asked last did something about it, or it was made.
     fn updated(&self) -> Timestamp {
         let halves = self.takers.iter().map(|account| Entity { account: *account, ..self.asks });
-        let changed = halves.map(|half| self.identity.read(&DELEGATION_CHANGED, half));
-        let last = changed.filter_map(|changed| changed.may().map(|ms| ms.number).max()).max();
+        let last = halves.filter_map(|half| self.identity.narrow(&DELEGATION_CHANGED, half)).max();
         last.map_or_else(|| self.created(), Timestamp::from_ms)
     }
 
@@ -301,8 +299,7 @@ impl<'a> Found<'a> {
             Answer::Accepted(approval) => (Some(approval.arn), None),
             Answer::Rejected(reason) => (None, some(reason)),
         };
-        let notes = self.answers().map(|half| self.identity.read(&DELEGATION_NOTES, half));
-        let notes = notes.and_then(|notes| notes.shown().map(|notes| notes.text.clone()));
+        let notes = self.answers().and_then(|half| self.identity.narrow(&DELEGATION_NOTES, half));
         let account = self.asks.account;
         let alias = ctx.accounts.0.get(&account).and_then(|info| info.alias.as_ref());
         let policy = self.policy();
@@ -330,7 +327,7 @@ impl<'a> Found<'a> {
             created: self.created(),
             session_secs,
             redirect_url: some(redirect_url),
-            notes: notes.and_then(some),
+            notes: notes.map(|it| it.text).and_then(some),
             rejection_reason,
             only_send_by_owner,
             updated: self.updated(),

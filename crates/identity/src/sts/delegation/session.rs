@@ -23,15 +23,15 @@ use super::{
     found::{Found, Grant},
 };
 use crate::{
-    Authority, Ctx, Error, Identity, Quota, Session,
+    Authority, Ctx, Error, Quota, Reader, Session,
     authority::Needs,
     authz::{
         authorize::{Extra, demand},
         principal::{Caller, Federation},
     },
     credentials::credential::session_caller,
+    earlier_levels,
     iam::role::max_session_duration,
-    merge::earlier_levels,
     state::{entity::Entity, field::DELEGATED_POLICY, index::deny_all},
     sts::{Credentials, ROOT_SECS_MAX, mint, session_tags::SessionTags, tag_claims},
 };
@@ -69,7 +69,7 @@ pub struct Delegation {
 /// The caller as who approves what has this hash. A session that is limited itself would delegate
 /// more than it has.
 pub(super) fn approval(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     (asked, needs): (Vec<u8>, Needs),
 ) -> Result<v1::DelegationApproval, Error> {
@@ -172,7 +172,7 @@ fn said((name, values): &(String, Vec<String>)) -> v1::DelegationParameter {
 }
 
 pub(crate) fn trade_in(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     GetDelegatedAccessToken { token }: &GetDelegatedAccessToken,
 ) -> Result<DelegatedAccess, Error> {
@@ -204,7 +204,8 @@ pub(crate) fn trade_in(
     let authority = authority.approved_by(&grant.approval).encode();
     let mut claims = v1::SessionClaims { authority, ..claims(found.id(), grant) };
     claims.assumers = [ctx.caller.assumers(), claims.assumers].concat();
-    let credentials = mint((issued, ctx.entropy, ctx.keys), account, secs, claims.clone(), 0)?;
+    let credentials =
+        mint(identity, (issued, ctx.entropy, ctx.keys), account, secs, claims.clone(), 0)?;
     let opened = v1::SessionClaims {
         account: account.number(),
         access_key_id: credentials.access_key_id.to_string(),
@@ -219,7 +220,7 @@ pub(crate) fn trade_in(
 }
 
 /// How long a session of who approved may last, in seconds.
-fn secs_max(identity: &Identity, account: AccountId, approval: &v1::DelegationApproval) -> u32 {
+fn secs_max(identity: &dyn Reader, account: AccountId, approval: &v1::DelegationApproval) -> u32 {
     let id: Option<UniqueId> = approval.principal.parse().ok();
     match id.and_then(|id| Some((id, id.kind()?))) {
         Some((id, UniqueIdKind::Role)) => {
@@ -277,7 +278,7 @@ pub(crate) fn is_for_delegates(action: &str) -> bool {
 }
 
 /// Whether the approval that a delegate's session came of stands.
-pub(crate) fn stands(identity: &Identity, caller: &Caller, delegation: &Delegation) -> bool {
+pub(crate) fn stands(identity: &dyn Reader, caller: &Caller, delegation: &Delegation) -> bool {
     let Delegation { request, approval } = delegation;
     let grant = Found::of(identity, request.as_str()).and_then(|found| found.grant());
     grant.is_some_and(|grant| {
@@ -289,14 +290,14 @@ pub(crate) fn stands(identity: &Identity, caller: &Caller, delegation: &Delegati
 
 /// The account that a delegate is of.
 pub(crate) fn requestor(
-    identity: &Identity,
+    identity: &dyn Reader,
     Delegation { request, .. }: &Delegation,
 ) -> Option<AccountId> {
     Found::of(identity, request.as_str()).map(|found| found.requestor())
 }
 
 /// What limits a delegate: the policy of the request.
-pub(crate) fn limit(identity: &Identity, Delegation { request, .. }: &Delegation) -> Source {
+pub(crate) fn limit(identity: &dyn Reader, Delegation { request, .. }: &Delegation) -> Source {
     let mut accounts = identity.index().accounts_of(*request);
     let document = accounts.find_map(|account| {
         let half = Entity { account, id: *request };

@@ -17,7 +17,7 @@ use policy::{
 
 use super::{By, DelegationRequest, Found, PermissionCheck, admit, missing};
 use crate::{
-    Ctx, DelegationFault, Error, Identity,
+    Ctx, DelegationFault, Error, Reader,
     authz::{
         authorize::{Extra, context, demand},
         effective::layers,
@@ -30,40 +30,6 @@ const SUMMARY_CHARS_MAX: usize = 10_000;
 const NAMED_MAX: usize = 12;
 /// The node compares under its read lock, so the search must be short.
 const CHECK_STEPS_MAX: u64 = 1 << 22;
-
-/// What gives access that does not end with the delegate's.
-const LASTING: &[&str] = &[
-    "iam:AddClientIDToOpenIDConnectProvider",
-    "iam:AddUserToGroup",
-    "iam:AttachGroupPolicy",
-    "iam:AttachRolePolicy",
-    "iam:AttachUserPolicy",
-    "iam:CreateAccessKey",
-    "iam:CreateLoginProfile",
-    "iam:CreateOpenIDConnectProvider",
-    "iam:CreatePolicyVersion",
-    "iam:CreateRole",
-    "iam:CreateSAMLProvider",
-    "iam:CreateServiceSpecificCredential",
-    "iam:CreateUser",
-    "iam:DeleteRolePermissionsBoundary",
-    "iam:DeleteUserPermissionsBoundary",
-    "iam:PassRole",
-    "iam:PutGroupPolicy",
-    "iam:PutRolePermissionsBoundary",
-    "iam:PutRolePolicy",
-    "iam:PutUserPermissionsBoundary",
-    "iam:PutUserPolicy",
-    "iam:ResetServiceSpecificCredential",
-    "iam:SetDefaultPolicyVersion",
-    "iam:UpdateAccessKey",
-    "iam:UpdateAssumeRolePolicy",
-    "iam:UpdateLoginProfile",
-    "iam:UpdateOpenIDConnectProviderThumbprint",
-    "iam:UpdateSAMLProvider",
-    "iam:UploadSSHPublicKey",
-    "iam:UploadSigningCertificate",
-];
 
 /// AWS: `GetHumanReadableSummary`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -87,7 +53,7 @@ pub struct Summary {
 const ACTION: &str = "iam:GetDelegationRequest";
 
 pub(crate) fn get(
-    identity: &Identity,
+    identity: &dyn Reader,
     ctx: &Ctx<'_>,
     GetSummary { entity, locale }: &GetSummary,
 ) -> Result<Summary, Error> {
@@ -104,11 +70,13 @@ pub(crate) fn get(
     }
     let locale = locale.clone().unwrap_or_else(|| "en".to_owned());
     let language = locale.split(['-', '_']).next().unwrap_or_default();
-    let text = language.eq_ignore_ascii_case("en").then(|| summarize(&found.show(ctx)));
+    let text = language
+        .eq_ignore_ascii_case("en")
+        .then(|| summarize(&identity.actions().lasting, &found.show(ctx)));
     Ok(Summary { text, locale })
 }
 
-fn summarize(request: &DelegationRequest) -> String {
+fn summarize(lasting: &[String], request: &DelegationRequest) -> String {
     let DelegationRequest { policy, requestor, requestor_name, session_secs, .. } = request;
     let mut text = String::new();
     let owner = request.owner_account.map(|account| format!(" to account {account}"));
@@ -123,7 +91,7 @@ fn summarize(request: &DelegationRequest) -> String {
         text.push_str("What it asks for cannot be read, and allows nothing.\n");
         return text;
     };
-    let lasting = Vec::from_iter(LASTING.iter().filter(|action| may_allow(&document, action)));
+    let lasting = Vec::from_iter(lasting.iter().filter(|action| may_allow(&document, action)));
     let all = grants(&of(Arc::new(document)), &Context::new());
     text.push_str(if all.is_empty() { "It could do nothing.\n" } else { "It could:\n" });
     let lines = all
@@ -205,7 +173,7 @@ fn list<T: AsRef<str>>(texts: &[T]) -> String {
 }
 
 /// Compares the requested permissions with the caller's own.
-pub(super) fn check(identity: &Identity, ctx: &Ctx<'_>, found: &Found<'_>) -> PermissionCheck {
+pub(super) fn check(identity: &dyn Reader, ctx: &Ctx<'_>, found: &Found<'_>) -> PermissionCheck {
     let Some(own) = layers(identity, ctx.caller, ctx.now) else { return PermissionCheck::Allowed };
     let Ok(document) = Document::parse(&found.policy(), DocumentKind::Session) else {
         return PermissionCheck::Allowed;

@@ -13,11 +13,11 @@ use policy::{Document, DocumentKind};
 use serde_json::Value;
 
 use super::{Parameter, ParameterKind, Permissions};
-use crate::{DelegationFault, EntityType, Error, Identity, Quota, iam::policy::PolicyArn};
+use crate::{DelegationFault, EntityType, Error, Quota, Reader, iam::policy::PolicyArn};
 
 /// The text of what is asked for.
 pub(super) fn fill(
-    identity: &Identity,
+    identity: &dyn Reader,
     account: AccountId,
     Permissions { template, parameters }: &Permissions,
 ) -> Result<String, Error> {

@@ -20,7 +20,7 @@ use super::{
     TokenClaims, TokenRefusal, VerifiedToken, accepting_provider, is_client, origin_of, vouched,
 };
 use crate::{
-    Accounts, Caller, EntityType, Error, Identity, KeyRing, Principal, RequestContext, Session,
+    Accounts, Caller, EntityType, Error, KeyRing, Principal, Reader, RequestContext, Session,
     ValidCaller,
     authority::grant::trust_keys,
     authz::principal::Federation,
@@ -100,7 +100,7 @@ impl Bearer {
     /// # Errors
     /// When the provider does not accept the token, or no principal that can act matches it.
     pub fn new(
-        identity: &Identity,
+        identity: &dyn Reader,
         accounts: &Accounts,
         presentation: Presentation<'_>,
     ) -> Result<Self, Error> {
@@ -112,7 +112,7 @@ impl Bearer {
     /// # Errors
     /// [`Error::NoSuchEntity`] means that the token is valid, and names no user.
     pub fn with_options(
-        identity: &Identity,
+        identity: &dyn Reader,
         accounts: &Accounts,
         presentation: Presentation<'_>,
         options: &Options,
@@ -171,13 +171,13 @@ impl Bearer {
     }
 
     /// Returns true if [`Self::new`] would certainly give the same caller.
-    pub fn is_current(&self, identity: &Identity, now: Timestamp) -> bool {
+    pub fn is_current(&self, identity: &dyn Reader, now: Timestamp) -> bool {
         self.read_at == Some(identity.changes().now()) && !self.caller.has_expired(now)
     }
 }
 
 /// Returns true if the account has registered the issuer. Only then may a node fetch its keys.
-pub fn has_provider(identity: &Identity, account: AccountId, issuer: &OidcProviderName) -> bool {
+pub fn has_provider(identity: &dyn Reader, account: AccountId, issuer: &OidcProviderName) -> bool {
     let found = identity.find_by_spelling(account, UniqueIdKind::OidcProvider, issuer.as_str());
     found.is_some_and(|provider| identity.can_act(provider))
 }
@@ -185,7 +185,7 @@ pub fn has_provider(identity: &Identity, account: AccountId, issuer: &OidcProvid
 /// Either action admits the token, and a `Deny` of either refuses it. STS's own action keeps STS's
 /// rule that the token's client must be registered.
 fn admitting_role(
-    identity: &Identity,
+    identity: &dyn Reader,
     unsigned: &Unsigned<'_>,
     (account, name): (AccountId, &RoleName),
     vouched: &mut Vouched<'_>,

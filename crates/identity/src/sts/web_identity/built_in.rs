@@ -14,7 +14,7 @@ use super::{
     WebIdentitySession, claim_keys, subject_keys,
 };
 use crate::{
-    Error, Identity,
+    Error, Reader,
     authz::authorize::find_arn,
     iam::provider::ProviderFault,
     state::{
@@ -58,7 +58,7 @@ pub(super) fn host(claims: &TokenClaims) -> Option<&'static str> {
 /// Whether any role of the account trusts the issuer as a built-in provider. The search starts at
 /// `role` for speed, but covers all roles so that the answer does not reveal whether `role` exists.
 pub(super) fn account_trusts(
-    identity: &Identity,
+    identity: &dyn Reader,
     account: AccountId,
     role: &Arn,
     claims: &TokenClaims,
@@ -74,7 +74,7 @@ pub(super) fn account_trusts(
 
 /// Assumes a role that trusts the issuer by its host name.
 pub(super) fn assume(
-    identity: &Identity,
+    identity: &dyn Reader,
     unsigned: &Unsigned<'_>,
     account: AccountId,
     call: &AssumeRoleWithWebIdentity,
@@ -92,7 +92,7 @@ pub(super) fn assume(
     let registered = registered(identity, account, host);
     let listed = |one: &Entity| {
         let mut ids = claims.audiences.iter().chain(&claims.authorized);
-        ids.find(|id| identity.read_of(&OIDC_CLIENT_ID, *one, id).must().is_some())
+        ids.find(|id| identity.narrow_of(&OIDC_CLIENT_ID, *one, id).is_some())
     };
     let listed: Option<Vec<_>> = registered.iter().map(listed).collect();
     let listed = listed.ok_or(TokenRefusal::Audience)?;
@@ -127,7 +127,7 @@ pub(super) fn assume(
 
 /// Returns the account's providers for a built-in host. This includes providers in conflict, so a
 /// race cannot lift their restrictions.
-pub(crate) fn registered(identity: &Identity, account: AccountId, host: &str) -> Vec<Entity> {
+pub(crate) fn registered(identity: &dyn Reader, account: AccountId, host: &str) -> Vec<Entity> {
     let providers = identity.all(account, UniqueIdKind::OidcProvider).map(|(_, one)| one);
     providers.filter(|one| identity.face(*one).name == host).collect()
 }

@@ -1,6 +1,6 @@
 //! An answer that shows one side of a contested value names the conflict.
 
-use identity::{ConflictId, merge::conflict::CONTESTED_TOLD_MAX};
+use identity::{ConflictId, resolution::CONTESTED_TOLD_MAX};
 
 use crate::{
     history::History,

@@ -9,7 +9,7 @@ use identity::{
     Caller, Command, ConflictKind, Error, Page, Reply,
     analysis::DecisionPreview,
     directory::{Kind, Subject},
-    merge::conflict::cause::{CauseId, Decision, Plan, ResolveConflicts},
+    resolution::cause::{CauseId, Decision, Plan, ResolveConflicts},
 };
 use model::{AccountId, Credential, Key, UniqueIdKind};
 use policy::analysis::{Analyzer, Differences};

@@ -2,7 +2,7 @@
 
 use identity::{
     Command, ConflictKind, Page,
-    merge::conflict::{Choice, Resolve},
+    resolution::{Choice, Resolve},
 };
 
 use super::{LAPSE, conflicts, must, with_eve};

@@ -43,12 +43,12 @@ pub(crate) fn assert_agrees(
             );
         };
         for node in nodes.iter().filter(|_| tx.declares(Fact::BriefIssue)) {
-            check("the issue", model.doubts(Set::MAX, tx), observe::doubts_brief_issue(node, dot));
+            check("the issue", model.doubts(Set::MAX, tx), observe::doubts_brief_issue(*node, dot));
         }
         for key in tx.writes.keys() {
             let (bytes, by_model) = (key.to_bytes(), model.doubts_write(Set::MAX, tx, key));
             for node in nodes {
-                let by_node = observe::doubts_write(node, &bytes, dot);
+                let by_node = observe::doubts_write(*node, &bytes, dot);
                 // Garbage collection drops the doubt about a settled write that is overwritten.
                 let is_dropped = || {
                     node.written(dot).is_none()

@@ -169,7 +169,11 @@ impl<'a> Outlook<'a> {
             let Some(document) = document.or(fallback.clone()) else { return Sway::default() };
             if let Some(probe) = observe::Probe::of(&asked.action) {
                 return Sway {
-                    may_deny: probe.is_exceeded_by(&document, &asked.resource),
+                    may_deny: probe.is_exceeded_by(
+                        &identity::ACTIONS.powers,
+                        &document,
+                        &asked.resource,
+                    ),
                     must_allow: false,
                 };
             }

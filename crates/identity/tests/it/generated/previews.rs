@@ -7,8 +7,8 @@ use crdt::NodeId;
 use identity::{
     Caller, Command, Error, Page,
     analysis::{Edit, Preview, PrincipalEffect},
-    merge::conflict::Resolve,
-    reports::service_access::{NoteServiceUses, ServiceUse},
+    resolution::Resolve,
+    usage::service_access::{NoteServiceUses, ServiceUse},
 };
 use model::AccountId;
 use policy::analysis::{Analyzer, Difference, Rest, matcher};

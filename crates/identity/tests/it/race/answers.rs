@@ -369,7 +369,7 @@ impl Known<'_> {
 }
 
 fn ask(known: &Known<'_>, question: &Question) -> bool {
-    let Known { world, identity, .. } = known;
+    let &Known { world, identity, .. } = known;
     match question {
         Question::May(principal, action) => may(known, *principal, action, 100_000_000),
         Question::MayAt(principal, action, secs) => may(known, *principal, action, *secs),
@@ -450,7 +450,7 @@ fn issues_identity_tokens(Known { world, identity, .. }: &Known<'_>) -> bool {
 }
 
 fn may(
-    Known { world, identity, .. }: &Known<'_>,
+    &Known { world, identity, .. }: &Known<'_>,
     principal: UniqueId,
     action: &str,
     secs: u64,
@@ -582,7 +582,7 @@ fn proves(
 
 /// Whether a user may assume a role for so long.
 fn assumes(known: &Known<'_>, user: UniqueId, role: UniqueId, secs: i64) -> bool {
-    let Known { world, identity, .. } = known;
+    let &Known { world, identity, .. } = known;
     let caller = as_principal(world, Principal::User(user));
     known.name_of(role).is_some_and(|name| {
         world.permits(identity, &caller, &Query::AssumeRole(assume_role(name, secs)))

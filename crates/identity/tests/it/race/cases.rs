@@ -3,7 +3,7 @@
 use identity::{
     Identity, Page,
     analysis::DecisionPreview,
-    merge::conflict::cause::{self, Decision},
+    resolution::cause::{self, Decision},
 };
 use model::{Timestamp, UniqueIdKind};
 use policy::analysis::Analyzer;

@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use identity::{COMMANDS, Command, Issue, QUERIES, directory::Provision};
+use identity::{COMMANDS, Command, Issue, QUERIES, provisioning::Provision};
 
 use super::{
     instances,

@@ -5,7 +5,7 @@
 
 use identity::{
     Caller, Command, Outcome, Page, execute,
-    merge::conflict::cause::{self, Decision, ResolveConflicts},
+    resolution::cause::{self, Decision, ResolveConflicts},
     undelete,
 };
 use model::{Credential, Timestamp};

@@ -12,8 +12,9 @@
 
 use identity::{
     Command, Error, Identity,
-    directory::{GroupChange, Kind, ProfileChange, Provision, Subject, UserChange, iam_name},
+    directory::{Kind, Subject, iam_name},
     iam::user_status::UserStatus,
+    provisioning::{GroupChange, ProfileChange, Provision, UserChange},
     sts::web_identity::bearer::Mapping,
 };
 use model::{AccountId, UniqueId};

@@ -10,7 +10,7 @@ use std::{
     sync::Arc,
 };
 
-use crdt::{Barrier, steps};
+use crdt::Barrier;
 use expect_test::expect_file;
 use wire::transaction::Transaction;
 
@@ -84,17 +84,17 @@ fn run(world: &World, (sample, items): (Sample, Items), member: Member) -> [Vec<
     }
     for round in 0..ROUNDS {
         let suffix = if items == Items::Many { round.to_string() } else { String::new() };
-        let before = steps::total();
+        let before = crate::steps::total();
         round_of.call(world, &mut a, &suffix, &mut moment);
         world.operate((1, &mut b), (&[], &[]), OTHER_CALL, moment);
         let logs = [&mut a, &mut b].map(|node| std::mem::take(&mut node.log));
         apply(&mut a, &logs[1]);
         apply(&mut b, &logs[0]);
-        let between = steps::total();
+        let between = crate::steps::total();
         // No other node gets a transaction from `c`, so it need not wait for the end.
         apply(&mut c, &logs.concat());
         calls.push(between - before);
-        catch_up.push(steps::total() - between);
+        catch_up.push(crate::steps::total() - between);
         for Node { identity, .. } in
             [&mut a, &mut b, &mut c].into_iter().filter(|_| member == Member::Up)
         {

@@ -17,7 +17,7 @@
 
 use std::collections::BTreeSet;
 
-use identity::{Principal, merge::conflict::cause::Decision};
+use identity::{Principal, resolution::cause::Decision};
 use wire::v1::CauseCall;
 
 use super::{

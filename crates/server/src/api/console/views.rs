@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use identity::{
     Listing,
     analysis::{Effect, Effects, PrincipalEffect, preview_assumptions},
-    merge::conflict::{Conflict, ConflictEntity},
+    resolution::{Conflict, ConflictEntity},
 };
 use serde_json::{Value, json};
 use wire::v1;

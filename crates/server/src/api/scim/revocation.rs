@@ -7,8 +7,9 @@ use std::collections::BTreeSet;
 
 use identity::{
     Command,
-    directory::{GroupChange, Kind, Memberships, Provision, Subject, UserChange},
+    directory::{Kind, Memberships, Subject},
     iam::user_status::UserStatus,
+    provisioning::{GroupChange, Provision, UserChange},
 };
 use scim::{Error, MemberEdit, Revocation, Route, parse_body};
 

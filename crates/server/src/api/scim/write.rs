@@ -11,11 +11,9 @@ use std::{
 
 use identity::{
     Command, EntityName, Reply,
-    directory::{
-        Entry, GroupChange, Kind, Memberships, ProfileChange, Provision, Subject, UserChange,
-        group_name,
-    },
+    directory::{Entry, Kind, Memberships, Subject, group_name},
     iam::user_status::UserStatus,
+    provisioning::{GroupChange, ProfileChange, Provision, UserChange},
 };
 use scim::{Edit, Error, MemberEdit, Object, ResourceType};
 use serde_json::Value;

@@ -6,7 +6,7 @@ use std::sync::{
 };
 
 use identity::{
-    Identity, ValidCaller, credentials::api_key::PresentedKey, reports::key_use::NoteKeyUse,
+    Identity, ValidCaller, credentials::api_key::PresentedKey, usage::key_use::NoteKeyUse,
 };
 use model::{Timestamp, UniqueId};
 use quick_cache::sync::Cache;

@@ -14,7 +14,7 @@ use std::{
 use crdt::{Dot, NodeId, VersionVector, advance, covers, dominates};
 use data_encoding::HEXLOWER;
 use futures_util::{StreamExt as _, stream::FuturesUnordered};
-use identity::merge::conflict::{Review, ReviewedWrite};
+use identity::resolution::{Review, ReviewedWrite};
 use node::{Input, Node, Role, RosterEntry};
 use rpc::{MESSAGE_BYTES_MAX, v1::member_client::MemberClient};
 use sha2::{Digest as _, Sha256};

@@ -17,7 +17,7 @@ use std::{
 
 use crdt::NodeId;
 use futures_util::future::OptionFuture;
-use identity::{ConflictEvent, NewAccessKey, merge::conflict::Change};
+use identity::{ConflictEvent, NewAccessKey, resolution::Change};
 use model::Timestamp;
 use node::{Answer, Effect, Input, Node, Refusal};
 use store::LogRecord;

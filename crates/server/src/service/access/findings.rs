@@ -3,8 +3,10 @@
 use identity::{
     Command,
     analysis::{Finding, FindingKind, Findings, UNUSED_DAYS_MAX},
-    iam::timed::{GrantDuration, Reason},
-    reports::accepted::{self, AcceptFinding},
+    iam::{
+        accepted_finding::{self, AcceptFinding},
+        timed::{GrantDuration, Reason},
+    },
 };
 use serde_json::{Value, json};
 use wire::v1;
@@ -40,8 +42,9 @@ pub(crate) async fn list(
     let days = if unused_days == 0 { UNUSED_DAYS } else { unused_days };
     let (Findings { found, administrators, principals, gaps: missing }, consistency_token) =
         super::findings(call.clone(), kinds, days, &consistency_token).await?;
-    let read =
-        call.query(|node, ctx| Ok(accepted::current(node.identity(), ctx.caller.account, ctx.now)));
+    let read = call.query(|node, ctx| {
+        Ok(accepted_finding::current(node.identity(), ctx.caller.account, ctx.now))
+    });
     let (mut accepted, _) = read.await?;
     Ok(v1::ListFindingsReply {
         findings: found.into_iter().map(|it| finding(accepted.remove(&*it.id), it)).collect(),

@@ -1,7 +1,7 @@
 //! Lists and resubmits the writes that a writer's removal would lose.
 
 use crdt::NodeId;
-use identity::merge::conflict::{ConflictEntity, Review, ReviewedWrite};
+use identity::resolution::{ConflictEntity, Review, ReviewedWrite};
 use serde_json::json;
 use wire::v1;
 

@@ -10,7 +10,7 @@ use crdt::VersionVector;
 use identity::{
     Command, ConflictId, Listing, Page, Reply, RequestContext,
     analysis::{DecisionPreview, Effects, PrincipalEffect},
-    merge::conflict::cause::{CauseId, Decision, Plan, ResolveConflicts},
+    resolution::cause::{CauseId, Decision, Plan, ResolveConflicts},
 };
 use model::AccountId;
 use node::Node;

@@ -2,7 +2,7 @@
 
 use identity::{
     ConflictEvent,
-    merge::conflict::{Change, Conflict, ConflictEntity, ResolutionOption, Side},
+    resolution::{Change, Conflict, ConflictEntity, ResolutionOption, Side},
 };
 use wire::v1::{
     self,

@@ -4,8 +4,9 @@
 
 use identity::{
     Command, Identity,
-    directory::{GroupChange, Kind, Provision, Subject, name_of},
+    directory::{Kind, Subject, name_of},
     iam::user_status::UserStatus,
+    provisioning::{GroupChange, Provision},
 };
 use model::{AccountId, UniqueId};
 use serde_json::{Value, json};

@@ -2,29 +2,16 @@
 
 use crdt::Found;
 use model::{Key, KeyRef, UniqueId, UniqueIdKind, fold};
-use wire::{Message, v1};
 
 use super::Change;
 use crate::{
-    merge::marker::Marker,
-    state::field::{self, GUARD_RAIL, HEAD, NAME},
+    facts::marker::Marker,
+    state::field::{self, HEAD, NAME},
 };
-
-/// The name that a value of a slot gives.
-fn name_in(key: &[u8], value: &[u8]) -> Option<String> {
-    let tag = Key::tag_of(key)?;
-    if tag == NAME.tag() {
-        Some(v1::Text::decode(value).ok()?.text)
-    } else if tag == GUARD_RAIL.tag() {
-        Some(v1::Document::decode(value).ok()?.name)
-    } else {
-        None
-    }
-}
 
 /// Returns the marker of an entity's first name.
 pub(super) fn named(key: &[u8], value: Option<&[u8]>, found: Found) -> Option<UniqueId> {
-    let text = name_in(key, value.filter(|_| found == Found::Nothing)?)?;
+    let text = field::of(key).unique_name(value.filter(|_| found == Found::Nothing)?)?;
     let KeyRef { account, id, .. } = KeyRef::from_bytes(key).ok()?;
     Marker::Name(account, id, &text).id()
 }
@@ -52,9 +39,9 @@ pub(in crate::merge::doubt) fn renamed<'a>(
     before: impl Iterator<Item = &'a [u8]>,
 ) -> Vec<(UniqueId, Change)> {
     let Ok(KeyRef { account, id, .. }) = KeyRef::from_bytes(key) else { return Vec::new() };
-    let name_in = |value: &[u8]| Some(fold(&name_in(key, value)?));
-    let before: Vec<String> = before.filter_map(name_in).collect();
-    let new = value.and_then(name_in);
+    let folded = |value: &[u8]| Some(fold(&field::of(key).unique_name(value)?));
+    let before: Vec<String> = before.filter_map(folded).collect();
+    let new = value.and_then(folded);
     let given = new.as_ref().and_then(|new| {
         let change = if before.contains(new) { Change::Gives } else { Change::MayTake };
         Some((Marker::Name(account, id, new).id()?, change))
@@ -71,5 +58,9 @@ pub(in crate::merge::doubt) fn taken_over(key: &[u8], value: Option<&[u8]>) -> O
     let KeyRef { account, id, .. } = KeyRef::from_bytes(key).ok()?;
     let is_provider =
         matches!(id.kind(), Some(UniqueIdKind::OidcProvider | UniqueIdKind::SamlProvider));
-    if is_provider { Marker::FreedName(account, id, &name_in(key, value)?).id() } else { None }
+    if is_provider {
+        Marker::FreedName(account, id, &field::of(key).unique_name(value)?).id()
+    } else {
+        None
+    }
 }

@@ -11,7 +11,8 @@ use wire::transaction::Meta;
 
 use super::{Doubts, Race, Unsettled};
 use crate::{
-    merge::{doubt::by_id::ById, marker::Marker, record::Record},
+    facts::{marker::Marker, record::Record},
+    merge::doubt::by_id::ById,
     organizations::organization::whole,
     state::field::{self, HEAD},
 };

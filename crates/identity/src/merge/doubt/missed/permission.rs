@@ -12,15 +12,13 @@ use wire::{Message, transaction::Meta, v1};
 use super::{Doubts, Race};
 use crate::{
     authz::privileged::Probe,
-    merge::{
-        doubt::{
-            documents::Documents,
-            possible::Outlook,
-            recheck::{is_refused, may_allow, text},
-            when::When,
-        },
-        earlier_levels::is_locked_out,
-        record::{Decision, Record, arn_slots},
+    earlier_levels::is_locked_out,
+    facts::record::{Decision, Record, arn_slots},
+    merge::doubt::{
+        documents::Documents,
+        possible::Outlook,
+        recheck::{is_refused, may_allow, text},
+        when::When,
     },
     state::{
         entity::{Entity, arn},

@@ -9,7 +9,7 @@ use model::{
 use sha2::{Digest as _, Sha256};
 
 use crate::{
-    Caller, Identity, Principal, Session,
+    Caller, Principal, Reader, Session,
     state::entity::Entity,
     sts::{origin::OriginContext, session_tags::SessionTags, web_identity::SESSION_NAME},
 };
@@ -19,7 +19,7 @@ pub const ANONYMOUS: &str = "anonymous";
 
 /// Returns a visitor's session of a role, for one check.
 pub fn visitor(
-    identity: &Identity,
+    identity: &dyn Reader,
     account: AccountId,
     role: &RoleName,
     now: Timestamp,
@@ -33,7 +33,7 @@ pub fn visitor(
 /// for, because its holder chose its own name. `rules` are the issuers and roles of the token
 /// rules. Returns `None` for any other session.
 pub fn named_by_subject<'a>(
-    identity: &Identity,
+    identity: &dyn Reader,
     caller: &Caller,
     rules: impl Iterator<Item = (&'a OidcProviderName, &'a RoleName)>,
 ) -> Option<String> {

@@ -9,7 +9,7 @@ use model::{AccountId, KeyRef, Timestamp, fold};
 use wire::v1;
 
 use crate::{
-    Error, Identity, Principal,
+    Error, Principal, Reader,
     authority::revocation,
     directory::{UserKey, find_user, has_key_at_end, may_name_user, released},
     state::{
@@ -29,7 +29,7 @@ pub(crate) enum Found {
 
 /// `issued` is the token's `iat`.
 pub(crate) fn find(
-    identity: &Identity,
+    identity: &dyn Reader,
     account: AccountId,
     key: &UserKey,
     issued: Timestamp,
@@ -75,14 +75,14 @@ pub(super) fn single(claims: &TokenClaims, claim: &str) -> Result<String, Error>
 }
 
 /// Returns the time at which the user got its name.
-fn named_ms(identity: &Identity, Entity { account, id }: Entity) -> u64 {
+fn named_ms(identity: &dyn Reader, Entity { account, id }: Entity) -> u64 {
     let sides = identity.slot(&NAME.key(account, id)).iter();
     sides.map(|side| side.meta.hlc.ms()).max().unwrap_or_default()
 }
 
 /// Returns the users that were disabled in this period, also if they have been deleted.
 fn disabled_users(
-    identity: &Identity,
+    identity: &dyn Reader,
     account: AccountId,
     period_ms: RangeInclusive<u64>,
 ) -> impl Iterator<Item = Entity> {

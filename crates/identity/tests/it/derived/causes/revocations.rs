@@ -1,6 +1,6 @@
 //! No decision about a cause undoes a revocation that it does not list.
 
-use identity::merge::conflict::cause::Decision;
+use identity::resolution::cause::Decision;
 
 use super::{act, causes, conflicts, decide, prepared, revoke_eve, works};
 use crate::{

@@ -1,0 +1,174 @@
+//! Adds a bin entry to each transaction that removes a part of an entity.
+//!
+//! **Invariants.** An entry holds no credential. It never makes a transaction too large, and
+//! the transaction does not depend on the values that it copies.
+
+use std::collections::BTreeSet;
+
+use crdt::Write;
+use model::{Key, KeyRef, UniqueIdKind};
+use policy::Effect;
+use wire::{
+    Message as _,
+    transaction::{TRANSACTION_BYTES_MAX, WRITES_MAX, encode_dot},
+    v1,
+};
+
+use super::entries::{self, Bin, Presence};
+use crate::{
+    Ctx, Merged,
+    call::rules::{CommandRules, Values},
+    merge::revocations::access::has,
+    state::{
+        entity::Entity,
+        field,
+        index::{bin_topics, differ},
+    },
+};
+
+/// The kinds that can come back. Each has links only to earlier ones.
+pub(crate) const KINDS: [UniqueIdKind; 5] = {
+    use UniqueIdKind::{Group, InstanceProfile, Policy, Role, User};
+    [Policy, Group, User, Role, InstanceProfile]
+};
+/// Room for a transaction's header, and for the framing of each write.
+const HEADER_BYTES: usize = 16 << 10;
+const FRAME_BYTES: usize = 12;
+
+/// Adds the entry to a command's sorted writes. `missed` has the parts that it did not find.
+pub(crate) fn add(
+    (identity, ctx): (&dyn Merged, &Ctx<'_>),
+    rules: &CommandRules,
+    missed: Vec<v1::BinPart>,
+    writes: &mut Vec<Write>,
+) {
+    let (cause, account) = (rules.bin, ctx.caller.account);
+    let mut entry = v1::BinEntry { cause: cause.into(), parts: missed, ..Default::default() };
+    let mut slots = BTreeSet::new();
+    let is_decision = rules.values == Values::Resolves;
+    for Write { key, .. } in writes.iter().filter(|write| write.value.is_none()) {
+        let Ok(KeyRef { account: own, id, tag, .. }) = KeyRef::from_bytes(key) else { continue };
+        if own != account || !id.kind().is_some_and(|kind| KINDS.contains(&kind)) {
+            continue;
+        }
+        if is_decision && is_on_record(identity, key) {
+            continue;
+        }
+        if field::rules(tag).is_bin_part() {
+            slots.insert(key.clone());
+        } else if tag != field::HEAD.tag() || !identity.may_exist(Entity { account, id }) {
+            // A repeated deletion is among the missed parts.
+        } else if bin_topics::is_deletion(cause) {
+            let entity = Entity { account, id };
+            (entry.entity, entry.arn) = (id.to_string(), identity.face(entity).arn.to_string());
+            slots.extend(definition(identity, entity));
+        } else {
+            slots.insert(field::NAME.key(account, id));
+        }
+    }
+    let found = Vec::from_iter(slots.iter().filter_map(|key| part(identity, key)));
+    let is_harmless = !found.is_empty()
+        && entry.parts.iter().all(|missed| {
+            found.iter().any(|it| it.tag == missed.tag) && !missed.holder.starts_with('*')
+        })
+        && only_allow(Bin::new(identity, account), &found);
+    entry.parts.extend(found);
+    if entry.parts.is_empty() {
+        return;
+    }
+    // The first piece of a deletion shows whether it removed a membership.
+    entry.parts.sort_by_key(|part| part.tag != u32::from(field::MEMBERSHIP.tag()));
+    let reductions: [fn(&mut v1::BinEntry); 3] = [|_| (), drop_members, drop_values];
+    for reduce in reductions {
+        reduce(&mut entry);
+        let added = entries::store(
+            identity,
+            ctx,
+            &entry,
+            if is_harmless { entries::ONLY_ALLOWS } else { "" },
+        );
+        if fits(writes, &added) {
+            writes.extend(added);
+            return writes.sort_by(|one, other| one.key.cmp(&other.key));
+        }
+    }
+}
+
+/// Returns true if earlier calls removed a slot's sound value. A decision only confirms that.
+fn is_on_record(identity: &dyn Merged, key: &[u8]) -> bool {
+    let mut values = identity.slot(key).iter().filter(|side| side.value.is_some());
+    identity.state().get(key).iter().all(|side| side.value.is_none())
+        && values.all(|side| identity.doubts().doubter(key, &side.dot).is_none())
+}
+
+/// Returns true if each part is a policy or links to an existing group or policy, with no `Deny`.
+fn only_allow(bin: Bin<'_>, parts: &[v1::BinPart]) -> bool {
+    let mut checked = BTreeSet::new();
+    parts.iter().all(|part| {
+        let row = field::rules(part.tag.try_into().unwrap_or_default());
+        if let Some(id) = part.target.parse().ok().filter(|_| row.can_end()) {
+            return !checked.insert(id)
+                || bin.presence(id) == Presence::Live(bin.entity(id))
+                    && !bin.target_may_have(id, Effect::Deny);
+        }
+        let holder = part.holder.parse().ok().filter(|_| row.tag == field::INLINE_POLICY.tag());
+        let sides = holder.map(|id| {
+            bin.identity.document(&field::INLINE_POLICY, bin.entity(id), &part.qualifier)
+        });
+        matches!(sides, Some([Some(only)]) if !has(&only.document, Effect::Deny))
+    })
+}
+
+/// Returns the keys of an entity's recorded fields that may have a value, apart from its links.
+fn definition(identity: &dyn Merged, Entity { account, id }: Entity) -> Vec<Box<[u8]>> {
+    let mut keys = Vec::new();
+    for tag in field::tags(|row| row.undelete != field::Undelete::Lost && !row.is_link()) {
+        let prefix = Key::field_prefix(account, id, tag);
+        let set = identity.slots(&prefix).filter(|it| it.1.iter().any(|it| it.value.is_some()));
+        keys.extend(set.map(|(key, _)| key));
+    }
+    keys
+}
+
+fn part(identity: &dyn Merged, key: &[u8]) -> Option<v1::BinPart> {
+    let KeyRef { account, id, tag, qualifier } = KeyRef::from_bytes(key).ok()?;
+    let (entity, sides) = (Entity { account, id }, identity.slot(key));
+    let value = sides.iter().find_map(|side| side.value.as_deref());
+    let is_sound = || identity.can_act(entity) && identity.arns(entity).len() == 1;
+    let is_certain = value.is_some() && !differ(sides) && (tag != field::NAME.tag() || is_sound());
+    let source =
+        sides.iter().find(|side| is_certain && identity.doubts().doubter(key, &side.dot).is_none());
+    let (qualifier, target) = if field::rules(tag).is_link() {
+        (String::new(), qualifier.to_owned())
+    } else {
+        let boundary = value.filter(|_| tag == field::BOUNDARY.tag());
+        let policy = boundary.and_then(|value| v1::Text::decode(value).ok());
+        (qualifier.to_owned(), policy.unwrap_or_default().text)
+    };
+    let (value, source) = (value.map(<[u8]>::to_vec), source.map(|side| encode_dot(side.dot)));
+    Some(v1::BinPart { holder: id.to_string(), tag: tag.into(), qualifier, target, value, source })
+}
+
+/// Replaces the removed members of each group by one part, which revokes all of its members.
+fn drop_members(v1::BinEntry { parts, entity, .. }: &mut v1::BinEntry) {
+    let tag = field::MEMBERSHIP.tag().into();
+    let members = parts.extract_if(.., |part| part.tag == tag && part.holder != *entity);
+    for target in members.map(|part| part.target).collect::<BTreeSet<_>>() {
+        let holder = entries::any_member(&target);
+        parts.insert(0, v1::BinPart { holder, tag, target, ..Default::default() });
+    }
+}
+
+fn drop_values(entry: &mut v1::BinEntry) {
+    for part in &mut entry.parts {
+        part.value.iter_mut().for_each(Vec::clear);
+        part.source = None;
+    }
+}
+
+fn fits(writes: &[Write], added: &[Write]) -> bool {
+    let size = |it: &Write| it.key.len() + it.value.as_deref().map_or(0, <[u8]>::len) + FRAME_BYTES;
+    writes.len() + added.len() <= WRITES_MAX
+        && writes.iter().chain(added).map(size).sum::<usize>() + HEADER_BYTES
+            <= TRANSACTION_BYTES_MAX
+}

@@ -1,0 +1,179 @@
+//! Finds the value that `reject` gives a slot.
+//!
+//! **Invariants.** The value gives no more access than the state without the doubted calls, and no
+//! more than any valid caller's write. If no side is such a value, the conflict stays open.
+
+use crdt::{Sibling, Value};
+use model::{Key, UniqueIdKind};
+use policy::Effect;
+use wire::transaction::Meta;
+
+use super::{
+    doubted,
+    plan::{agreed, is_deletion, sound},
+};
+use crate::{
+    ConflictKind, Merged, NameKey,
+    command::repeated_grant::without_grant,
+    merge::{missed::returning::may_skip, revocations::access},
+    recycle_bin::former,
+    resolution::{
+        consequences,
+        ways::{self, Slot},
+    },
+    state::{
+        entity::Entity,
+        field::{self, HEAD},
+    },
+};
+
+const VALID_CHANGE: &str = "a valid caller changed this item too: resolve this conflict by itself";
+const STILL_DENIES: &str =
+    "its deletion would lift a Deny that a valid call gave: resolve this conflict by itself";
+const REPLACED: &str = "a valid call restricted the newer entity of this name, and the older one \
+    would return without that: resolve by itself whether the newer one exists";
+const OFTEN_DELETED: &str = "this name was deleted so often that a later revocation may have \
+    skipped this entity: keep its deletion, or resolve by itself whether it exists";
+
+/// Returns the value, or the obstacle.
+pub(super) fn value(identity: &dyn Merged, key: &Key) -> Result<Option<Value>, &'static str> {
+    let target = key.field.qualifier.parse().ok().filter(|_| field::rules(key.field.tag).is_link());
+    let ids = target.into_iter().chain([key.id]);
+    for entity in ids.map(|id| Entity { account: key.account, id }) {
+        if loses_restriction(identity, entity) {
+            return Err(REPLACED);
+        }
+        if is_deleted(identity, entity) && may_skip(identity, entity) && returns(identity, entity) {
+            return Err(OFTEN_DELETED);
+        }
+    }
+    narrowest(identity, key)
+}
+
+fn is_deleted(identity: &dyn Merged, entity: Entity) -> bool {
+    identity.state().get(&HEAD.key_array(entity)).iter().all(|side| side.value.is_none())
+}
+
+fn returns(identity: &dyn Merged, Entity { account, id }: Entity) -> bool {
+    matches!(narrowest(identity, &Key::new(account, id, HEAD.tag(), "")), Ok(Some(_)))
+}
+
+/// Returns true if an entity of this name would return in place of a more restricted one.
+fn loses_restriction(identity: &dyn Merged, entity @ Entity { account, id }: Entity) -> bool {
+    let Some(kind) = id.kind().filter(|_| !identity.index().crowded().is_empty()) else {
+        return false;
+    };
+    let name = NameKey::new(account, kind, &identity.face(entity).name);
+    let all = identity.index().living(&name).map(|id| Entity { account, id });
+    let (old, new): (Vec<_>, Vec<_>) =
+        all.filter(|it| identity.may_exist(*it)).partition(|it| is_deleted(identity, *it));
+    let mut old = old.iter().filter(|it| returns(identity, **it));
+    !new.is_empty() && old.any(|old| new.iter().any(|new| is_restricted(identity, *new, *old)))
+}
+
+/// Returns true if a valid call gave `new` a value beside which that of `old` may allow more.
+fn is_restricted(identity: &dyn Merged, new: Entity, old: Entity) -> bool {
+    let prefix = Key::entity_prefix(new.account, new.id);
+    let keys = identity.state().range(&prefix).filter_map(|it| Key::from_bytes(&it.0).ok());
+    keys.filter(|key| ConflictKind::of(key.field.tag) != ConflictKind::Unknown).any(|key| {
+        let mut sides = valid(identity, &key).into_iter().chain(sound(identity, &key));
+        let former = narrowest(identity, &Key { id: old.id, ..key.clone() });
+        sides.any(|side| match (&*side.meta.call.action, side.value.as_deref()) {
+            // A removal has reached both entities, and an undelete only copies.
+            (_, None) | ("Undelete", _) => false,
+            // An import also revokes each part that it omits.
+            (action, _) if action.starts_with("Import") => true,
+            _ if key.field.tag == HEAD.tag() => false,
+            (_, value) => former
+                .as_ref()
+                .is_ok_and(|to| access::widens(identity, &key, [value, to.as_deref()])),
+        })
+    })
+}
+
+/// Returns the side that gives no more access than any other.
+fn narrowest(identity: &dyn Merged, key: &Key) -> Result<Option<Value>, &'static str> {
+    let before = agreed(sound(identity, key))?.flatten();
+    let mut valid = valid(identity, key);
+    if before.is_none()
+        && let Some(side) = valid.iter().find(|it| is_only_deactivated(identity, key, it))
+    {
+        return Ok(side.value.clone());
+    }
+    // A missed removal is a valid call too, and `reject` is the decision that completes it.
+    if identity.doubts().has_missed_removal(&key.to_bytes()) && before.is_none() {
+        valid.retain(|side| !access::allows(identity, key, side.value.as_deref()));
+    }
+    let own = |side: &Sibling<Meta>| {
+        if before.is_none() { without_grant(key, side) } else { side.value.clone() }
+    };
+    let valid = Vec::from_iter(valid.into_iter().map(own));
+    let all = || [&before].into_iter().chain(&valid);
+    let widens = |to: &Option<Value>| {
+        all().any(|from| access::widens(identity, key, [from.as_deref(), to.as_deref()]))
+    };
+    let value = all().find(|value| !widens(value)).ok_or(VALID_CHANGE)?;
+    // The `Deny` of a rejected group stays with the group.
+    let head = Key::new(key.account, key.id, HEAD.tag(), "");
+    let is_groups_deny =
+        || value.is_none() && is_new_group(identity, &head) && limits(identity, key);
+    if (is_deletion(key, value.as_ref()) || is_groups_deny()) && still_denies(identity, &head) {
+        return Err(STILL_DENIES);
+    }
+    Ok(value.clone())
+}
+
+/// Returns each node's last doubted write to a slot by a valid caller.
+fn valid<'a>(identity: &'a dyn Merged, key: &Key) -> Vec<&'a Sibling<Meta>> {
+    let mut found: Vec<&Sibling<Meta>> = Vec::new();
+    for (side, _) in Vec::from_iter(doubted(identity, key)).into_iter().rev() {
+        if found.last().is_none_or(|later| later.dot.actor != side.dot.actor)
+            && identity.doubts().is_authorized(identity.contents(), &side.dot)
+        {
+            found.push(side);
+        }
+    }
+    found
+}
+
+/// Returns true if only missed deactivations of its user doubt a write. The user stays, disabled.
+fn is_only_deactivated(identity: &dyn Merged, key: &Key, side: &Sibling<Meta>) -> bool {
+    let mut doubters = identity.doubts().doubters(&key.to_bytes(), &side.dot);
+    doubters.all(|it| consequences::deactivation(identity, it, Slot::of(key).entity).is_some())
+}
+
+/// Returns true for the head of a group that only doubted calls created.
+fn is_new_group(identity: &dyn Merged, head: &Key) -> bool {
+    head.id.kind() == Some(UniqueIdKind::Group)
+        && sound(identity, head).all(|side| side.value.is_none())
+        && valid(identity, head).iter().all(|side| side.value.is_some())
+        && doubted(identity, head).all(|(side, _)| &*side.meta.call.action != "Undelete")
+}
+
+/// Returns true if any side of a slot may limit access.
+fn limits(identity: &dyn Merged, key: &Key) -> bool {
+    let mut sides = identity.slot(&key.to_bytes()).iter();
+    sides.any(|side| access::limits(identity, key, side.value.as_deref()))
+}
+
+/// Returns true if the calls of valid callers leave a group or policy with a holder and a `Deny`.
+/// In a new group or a policy, any author's `Deny` counts, because the holder's caller saw it.
+fn still_denies(identity: &dyn Merged, head: &Key) -> bool {
+    let remaining = |part: &Key| {
+        let valid = Some(valid(identity, part)).filter(|sides| !sides.is_empty());
+        let sides = valid.unwrap_or_else(|| sound(identity, part).collect());
+        sides.into_iter().filter_map(|side| side.value.as_deref())
+    };
+    let is_group = head.id.kind() == Some(UniqueIdKind::Group);
+    let is_shared = is_group || head.id.kind() == Some(UniqueIdKind::Policy);
+    if !is_shared || !former::may_have(identity, (head.account, head.id), Effect::Deny) {
+        return false;
+    }
+    let parts = ways::parts(identity, Slot::of(head).entity);
+    let (own, links): (Vec<_>, Vec<_>) = parts.iter().partition(|part| part.id == head.id);
+    let denies = |part: &&Key| {
+        remaining(part).any(|it| access::limits(identity, part, Some(it)))
+            || is_new_group(identity, head) && limits(identity, part)
+    };
+    (!is_group || own.iter().any(denies)) && links.iter().any(|it| remaining(it).next().is_some())
+}
