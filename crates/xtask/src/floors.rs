@@ -60,38 +60,49 @@ fn exports(root: &str) -> BTreeMap<&str, Option<usize>> {
 
 fn faults(files: &BTreeMap<String, String>) -> Vec<String> {
     let exports = exports(files.get("lib.rs").map_or("", String::as_str));
-    let floor_of = |path: &str| words(path).next().and_then(floor);
-    let mut types: BTreeMap<&str, Vec<Option<usize>>> = BTreeMap::new();
+    let mut types: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
     for (path, code) in files {
         let starts = ["struct ", "enum ", "trait "].into_iter();
         for name in starts.flat_map(|start| names_after(code, start)) {
-            types.entry(name).or_default().push(floor_of(path));
+            types.entry(name).or_default().extend(words(path).next());
         }
     }
     let mut faults = Vec::new();
     for (path, code) in files.iter().filter(|(path, _)| *path != "lib.rs") {
-        let Some(own) = floor_of(path) else {
+        let module = words(path).next().unwrap_or_default();
+        let Some(own) = floor(module) else {
             faults.push(format!("{path}: is on no floor"));
             continue;
         };
         let mut add = |fault| faults.push(format!("{path}: the floor `{}` {fault}", FLOORS[own].0));
-        let is_known = |name: &&str| floor(name).is_some() || exports.contains_key(name);
-        let depth = path.trim_end_matches("/mod.rs").split('/').count();
-        // In an inline module the same number of `super`s ends below the root.
-        let relative = names_after(code, &"super::".repeat(depth)).into_iter().filter(is_known);
-        for name in names_after(code, "crate::").into_iter().chain(relative) {
+        for name in names_in_root(path, code) {
             let used = floor(name).max(exports.get(name).copied().flatten());
             if used.is_none_or(|used| used > own) {
                 add(format!("may not use `{name}`"));
             }
         }
         for name in extended_types(code) {
-            if types.get(name).is_some_and(|floors| !floors.contains(&Some(own))) {
+            let modules = types.get(name).map_or(&[][..], Vec::as_slice);
+            if !modules.contains(&module) && modules.iter().any(|it| floor(it) < Some(own)) {
                 add(format!("may not add methods to `{name}`"));
             }
         }
     }
     faults
+}
+
+/// Returns the names that a file takes from the crate's root. A path that hides its name, such as
+/// a glob or an alias of the root, gives a word that is on no floor.
+fn names_in_root<'code>(path: &str, code: &'code str) -> Vec<&'code str> {
+    let depth = path.trim_end_matches("/mod.rs").split('/').count();
+    let (product, tests) = code.split_once("mod tests {").unwrap_or((code, ""));
+    let mut names = names_after(code, "crate::");
+    names.extend(names_after(product, &"super::".repeat(depth)));
+    names.extend(names_after(tests, &"super::".repeat(depth + 1)));
+    let hiding = ["crate as ", "super as ", "{super::", ", super::", "{\n    super::"];
+    let imports = code.split("use ").skip(1).filter_map(|rest| rest.split(';').next());
+    names.extend(imports.flat_map(|it| hiding.into_iter().filter(|form| it.contains(form))));
+    names
 }
 
 /// Returns the type of each `impl` block that implements no trait.
@@ -130,6 +141,7 @@ mod tests {
             ("use crate::{\n    state::{entity, field},\n    merge,\n};", "merge"),
             ("let all = crate::recycle_bin::twins::of(entity);", "recycle_bin"),
             ("use super::super::merge;", "merge"),
+            ("mod tests { use super::super::super::merge; }", "merge"),
             ("use crate::Identity;", "Identity"),
             ("use super::super::{B, iam};", "B"),
         ] {
@@ -140,8 +152,17 @@ mod tests {
     }
 
     #[test]
-    fn a_glob_of_the_root_and_a_stray_module_are_found() {
-        assert_eq!(faults_in("iam/user.rs", "use crate::*;").len(), 1);
+    fn a_path_that_hides_its_name_and_a_stray_module_are_found() {
+        for code in [
+            "use crate::*;",
+            "use super::super::*;",
+            "use super::{super::merge, tag};",
+            "use crate as root;",
+        ] {
+            assert_eq!(faults_in("iam/user.rs", code).len(), 1, "{code}");
+        }
+        assert_eq!(faults_in("iam/mod.rs", "use super::*;").len(), 1);
+        assert!(faults_in("iam/mod.rs", "mod tests { use super::*; }").is_empty());
         assert_eq!(faults_in("stray.rs", ""), ["stray.rs: is on no floor"]);
     }
 

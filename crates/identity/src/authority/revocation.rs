@@ -24,7 +24,10 @@ use crate::{
     iam::boundary,
     state::{
         entity::Entity,
-        field::{self, Field, Narrowed, SESSIONS_ENDED, SESSIONS_REVOKED, readings::Greatest},
+        field::{
+            self, Field, SESSIONS_ENDED, SESSIONS_REVOKED,
+            readings::{Greatest, Marks, Reading as _},
+        },
     },
 };
 
@@ -69,13 +72,13 @@ pub(crate) fn qualifier(role: &str, subject: Option<&str>) -> String {
 pub(crate) fn mark(
     writes: &mut Writes,
     identity: &dyn Reader,
-    (field, qualifier): (&Narrowed<v1::Number, Greatest>, &str),
+    (field, qualifier): (&Field<v1::Number>, &str),
     now: Timestamp,
 ) {
     let (account, root) = (writes.account(), UniqueId::root(writes.account()));
     let similar = field.key_of(account, root, pruned::similar(qualifier));
     pruned::prune_older(writes, identity, &similar, now.ms().saturating_sub(RETAIN_MS));
-    let before = identity.narrow_of(field, Entity { account, id: root }, qualifier);
+    let before = Greatest::narrow(identity.slot(&field.key_of(account, root, qualifier)));
     let number = before.unwrap_or_default().max(now.ms());
     writes.put_of(field, root, qualifier, &v1::Number { number });
 }
@@ -103,10 +106,8 @@ impl Session {
 
     /// Returns true if a mark ends this session.
     pub(crate) fn is_ended_by(&self, identity: &dyn Reader, key: &[u8]) -> bool {
-        let sides = identity.slot(key).iter();
-        sides.filter_map(|side| Some((side.dot, side.value.as_deref()?))).any(|(dot, value)| {
-            let is_older =
-                || v1::Number::decode(value).is_ok_and(|at| self.issued.ms() <= at.number);
+        Marks::narrow(identity.slot(key)).into_iter().any(|(dot, at_ms)| {
+            let is_older = || at_ms.is_some_and(|at_ms| self.issued.ms() <= at_ms);
             match &self.authority {
                 // A delegate counts as issued with the approver's session.
                 Some(own) => !covers(&own.seen, &dot) || self.delegation.is_some() && is_older(),

@@ -23,7 +23,10 @@ use crate::{
     call::writes::Writes,
     state::{
         entity::Entity,
-        field::{DIRECTORY_ATTRIBUTE, DIRECTORY_NAME, DIRECTORY_PROFILE, EXTERNAL_ID, Field},
+        field::{
+            DIRECTORY_ATTRIBUTE, DIRECTORY_NAME, DIRECTORY_PROFILE, EXTERNAL_ID, Field,
+            readings::{Possible, Reading as _},
+        },
     },
 };
 
@@ -139,12 +142,12 @@ pub(crate) fn combined_attributes(
     sides.map(|side| from_text(&side.unwrap_or_default().attributes)).collect()
 }
 
-/// Decodes the [`ranked`] sides of a slot. An empty slot has one side, a removal. A value that
-/// cannot be decoded reads as an empty message, which identifies no user.
+/// Reads the [`ranked`] sides of a slot.
 fn sides<M: Message + Default>(identity: &dyn Reader, key: &[u8]) -> Vec<Option<M>> {
-    let decode = |side: &Sibling<Meta>| Some(M::decode(side.value.as_deref()?).unwrap_or_default());
-    let sides: Vec<_> = ranked(identity, key).into_iter().map(decode).collect();
-    if sides.is_empty() { vec![None] } else { sides }
+    match identity.slot(key) {
+        sides @ ([] | [_]) => Possible::narrow(sides),
+        _ => Possible::narrow(&Vec::from_iter(ranked(identity, key).into_iter().cloned())),
+    }
 }
 
 /// Returns the sides of a slot: first those that are not doubted, and values before removals.

@@ -15,10 +15,7 @@ use crate::{
     state::{
         changes::ChangePosition,
         entity::Entity,
-        field::{
-            Field, Narrowed,
-            readings::{Reading, Unanimous},
-        },
+        field::{Field, Narrowed, readings::Reading},
         index::Sides,
         read::{read, short_text},
     },
@@ -160,7 +157,7 @@ impl dyn Reader + '_ {
     /// All sides of a document, parsed.
     pub(crate) fn document(
         &self,
-        field: &Narrowed<v1::Document, Unanimous>,
+        field: &Field<v1::Document>,
         Entity { account, id }: Entity,
         qualifier: &str,
     ) -> &[Option<Arc<crate::state::index::StoredDocument>>] {
@@ -172,7 +169,7 @@ impl dyn Reader + '_ {
     /// All of an entity's documents with this tag that may exist, with their qualifiers.
     pub(crate) fn documents(
         &self,
-        field: &Narrowed<v1::Document, Unanimous>,
+        field: &Field<v1::Document>,
         entity: Entity,
     ) -> Vec<(Box<str>, Sides)> {
         self.present(entity, field.tag())

@@ -14,7 +14,11 @@ use crate::{
         check::implicit,
     },
     call::decisions::note_trust,
-    state::{entity::Entity, field::TRUST_POLICY, index::StoredDocument},
+    state::{
+        entity::Entity,
+        field::{TRUST_POLICY, readings::Unanimous},
+        index::StoredDocument,
+    },
 };
 
 /// All concurrent versions of a trust policy.
@@ -27,9 +31,8 @@ pub(crate) struct TrustPolicy {
 impl TrustPolicy {
     /// Returns `None` if the policy may have been removed.
     pub(crate) fn of(identity: &dyn Reader, role: Entity) -> Option<Self> {
-        let sides = identity.document(&TRUST_POLICY, role, "");
-        let sides: Vec<_> = sides.iter().map(Option::as_ref).collect::<Option<_>>()?;
-        (!sides.is_empty()).then(|| Self::of_sides(&sides))
+        let (sides, is_certain) = Unanimous::of_parsed(identity.document(&TRUST_POLICY, role, ""));
+        is_certain.then(|| Self::of_sides(&Vec::from_iter(sides)))
     }
 
     pub(crate) fn of_sides(sides: &[&Arc<StoredDocument>]) -> Self {

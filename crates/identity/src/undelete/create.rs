@@ -181,7 +181,7 @@ impl Step<'_> {
         if let Some(trust) = trust {
             put_trust(&mut self.writes, new.id, trust);
             // A provider's token names a role by its ARN, and may have been revoked.
-            let mark = (&field::SESSIONS_REVOKED, new.id.as_str());
+            let mark = (&*field::SESSIONS_REVOKED, new.id.as_str());
             revocation::mark(&mut self.writes, identity, mark, self.ctx.now);
         }
         // A node that lacks the deletion can still restrict the old entity.

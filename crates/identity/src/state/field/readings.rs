@@ -1,11 +1,12 @@
 //! The narrow readings: the functions that turn a slot's siblings into the value for a decision.
 //!
-//! Each row of the table names one, and `Reader::narrow` calls it. Listings and edits see all
-//! siblings instead, as a [`Read`], so that an administrator can remove any of them.
+//! Each row of the table names one, and `Reader::narrow` calls it. A document goes through its
+//! reading's `of_parsed`, because the index holds it parsed. Listings and edits see all siblings
+//! instead, as a [`Read`], so that an administrator can remove any of them.
 //!
 //! **Invariants.** A reading never allows more than one of the siblings would allow alone.
 
-use crdt::Sibling;
+use crdt::{Dot, Sibling};
 use wire::{Message, transaction::Meta, v1};
 
 use crate::state::read::{Read, read};
@@ -107,6 +108,33 @@ impl<M: Message + Default> Reading<M> for Restrictions {
     }
 }
 
+/// For the end of sessions. Each sibling ends those whose issuer had not seen its dot.
+pub(crate) struct Marks;
+
+impl Reading<v1::Number> for Marks {
+    /// Each dot with its time, if that can be decoded.
+    type Value = Vec<(Dot, Option<u64>)>;
+
+    fn narrow(siblings: &[Sibling<Meta>]) -> Self::Value {
+        let time = |bytes| v1::Number::decode(bytes).ok().map(|at| at.number);
+        siblings.iter().filter_map(|it| Some((it.dot, time(it.value.as_deref()?)))).collect()
+    }
+}
+
+/// For a directory's values, whose removal uncovers an older field. Each sibling is possible, and
+/// `None` is a removal or an empty slot. A value that cannot be decoded reads as an empty message,
+/// which identifies no user.
+pub(crate) struct Possible;
+
+impl<M: Message + Default> Reading<M> for Possible {
+    type Value = Vec<Option<M>>;
+
+    fn narrow(siblings: &[Sibling<Meta>]) -> Self::Value {
+        let decode = |it: &Sibling<Meta>| Some(M::decode(it.value.as_deref()?).unwrap_or_default());
+        if siblings.is_empty() { vec![None] } else { siblings.iter().map(decode).collect() }
+    }
+}
+
 /// The status of a credential that authenticates.
 pub(crate) const ACTIVE: &str = "Active";
 
@@ -125,6 +153,13 @@ impl<T> Versions<T> {
     /// Returns the value if all siblings agree.
     pub(crate) fn only(&self) -> Option<&T> {
         if let ([only], true) = (&*self.values, self.is_certain) { Some(only) } else { None }
+    }
+}
+
+impl Certain {
+    /// Reads siblings that the index has parsed.
+    pub(crate) fn of_parsed<T>(sides: &[Option<T>]) -> Option<&T> {
+        if let [only] = sides { only.as_ref() } else { None }
     }
 }
 

@@ -32,7 +32,11 @@ use crate::{
     credentials::credential::session_caller,
     earlier_levels,
     iam::role::max_session_duration,
-    state::{entity::Entity, field::DELEGATED_POLICY, index::deny_all},
+    state::{
+        entity::Entity,
+        field::{DELEGATED_POLICY, readings::Certain},
+        index::deny_all,
+    },
     sts::{Credentials, ROOT_SECS_MAX, mint, session_tags::SessionTags, tag_claims},
 };
 
@@ -301,10 +305,8 @@ pub(crate) fn limit(identity: &dyn Reader, Delegation { request, .. }: &Delegati
     let mut accounts = identity.index().accounts_of(*request);
     let document = accounts.find_map(|account| {
         let half = Entity { account, id: *request };
-        match identity.document(&DELEGATED_POLICY, half, "") {
-            [Some(stored)] => Some(Arc::clone(&stored.document)),
-            _ => None,
-        }
+        let stored = Certain::of_parsed(identity.document(&DELEGATED_POLICY, half, ""))?;
+        Some(Arc::clone(&stored.document))
     });
     let document = document.unwrap_or_else(|| deny_all(DocumentKind::Session));
     Source { label: SourceLabel::Session, certain: true, alternatives: vec![document] }

@@ -66,7 +66,7 @@ fields! {
     }
     /// A delegation request's policy, in the account that asks.
     DELEGATED_POLICY: v1::Document = 86 {
-        reads: Unanimous("It cannot be accepted."), since: 1, kind: Value,
+        reads: Certain("It cannot be accepted."), since: 1, kind: Value,
         content: Document(Session), purpose: Setting, conflict: Inbox(K::DelegatedPolicy),
         authority: MarkersOnly, markers: &[], missed: Unmarked, restates: Neither, imported: false,
         creation: Separate, deletion: Removed, undelete: Lost, preview: Copied, shown: None,

@@ -153,7 +153,7 @@ fields! {
     }
     /// A user's or group's whole directory profile, in the data of 0.3.0 and earlier.
     DIRECTORY_PROFILE: v1::DirectoryProfile = 162 {
-        reads: Unanimous("As fields 164 to 166."), since: 2, kind: Value, content: Plain,
+        reads: Possible("As fields 164 to 166."), since: 2, kind: Value, content: Plain,
         purpose: Setting, conflict: Inbox(K::DirectoryProfile), authority: MarkersOnly,
         markers: &[], missed: Unmarked, restates: Neither, imported: false, creation: Separate,
         deletion: Removed, undelete: Verbatim(None), preview: Copied, shown: None, creator: None,
@@ -161,7 +161,7 @@ fields! {
     }
     /// The directory's id of a user or group.
     EXTERNAL_ID: v1::DirectoryIdentifier = 164 {
-        reads: Unanimous("Identifies no user."), since: 4, kind: DirectoryId, content: Plain,
+        reads: Possible("Identifies no user."), since: 4, kind: DirectoryId, content: Plain,
         purpose: Setting, conflict: Inbox(K::ExternalId), authority: MarkersOnly, markers: &[],
         missed: Unmarked, restates: Neither, imported: false, creation: Separate, deletion: Removed,
         undelete: Verbatim(Some("external id")), preview: Copied, shown: None, creator: None,
@@ -169,7 +169,7 @@ fields! {
     }
     /// The directory's name of a user or group.
     DIRECTORY_NAME: v1::DirectoryIdentifier = 165 {
-        reads: Unanimous("Identifies no user."), since: 4, kind: DirectoryId, content: Plain,
+        reads: Possible("Identifies no user."), since: 4, kind: DirectoryId, content: Plain,
         purpose: Setting, conflict: Inbox(K::DirectoryName), authority: MarkersOnly, markers: &[],
         missed: Unmarked, restates: Neither, imported: false, creation: Separate, deletion: Removed,
         undelete: Verbatim(None), preview: Copied, shown: None, creator: None, limits: NoQuota,
@@ -177,7 +177,7 @@ fields! {
     }
     /// A directory attribute as JSON, by its name. An empty text hides that of field 162.
     DIRECTORY_ATTRIBUTE: v1::Text = 166 {
-        reads: Unanimous("Only shown."), since: 4, kind: DirectoryAttribute, content: Plain,
+        reads: Possible("Only shown."), since: 4, kind: DirectoryAttribute, content: Plain,
         purpose: Setting, conflict: Inbox(K::DirectoryAttribute), authority: MarkersOnly,
         markers: &[], missed: Unmarked, restates: Neither, imported: false, creation: Separate,
         deletion: Removed, undelete: Verbatim(None), preview: Omitted, shown: None, creator: None,

@@ -78,7 +78,7 @@ fields! {
     }
     /// An account's end of a user's sessions, by the user's id, in milliseconds since 1970.
     SESSIONS_ENDED: v1::Number = 161 {
-        reads: Greatest("The latest."), since: 2, kind: UserMark, content: Plain,
+        reads: Marks("Each sibling ends its sessions."), since: 2, kind: UserMark, content: Plain,
         purpose: Revocation, conflict: Merges("end of a user's sessions"), authority: MarkersOnly,
         markers: &[], missed: Unmarked, restates: Neither, imported: false, creation: Separate,
         deletion: Removed, undelete: Lost, preview: Copied, shown: None, creator: None,
@@ -103,7 +103,7 @@ fields! {
     }
     /// An account's end of a role's sessions, by role id and subject, in milliseconds since 1970.
     SESSIONS_REVOKED: v1::Number = 211 {
-        reads: Greatest("Each sibling ends its sessions."), since: 3, kind: RoleMark,
+        reads: Marks("Each sibling ends its sessions."), since: 3, kind: RoleMark,
         content: Plain, purpose: Revocation, conflict: Merges("end of a role's sessions"),
         authority: MarkersOnly, markers: &[RevokesSessions], missed: Unmarked, restates: Neither,
         imported: false, creation: Separate, deletion: Removed, undelete: Lost, preview: Copied,
