@@ -81,7 +81,7 @@ fields! {
     }
     /// A user's group, by the group's id.
     MEMBERSHIP: v1::Tenure = 9 {
-        reads: FirstEnd("With a removal, the group only denies. Otherwise the first end."),
+        reads: FirstEnd("With a removal, the group only denies. A grant ends a permanent one."),
         since: 1, kind: Tenure(Group), content: Plain, purpose: Setting,
         conflict: Inbox(K::Membership), authority: Permission(NoWrite), markers: &[Gains],
         missed: DoubtsSlot(AsLink), restates: Both, imported: true, creation: Separate,
@@ -90,7 +90,7 @@ fields! {
     }
     /// A managed policy of a user, group or role, by the policy's id.
     ATTACHMENT: v1::Tenure = 10 {
-        reads: FirstEnd("With a removal, the policy only denies. Otherwise the first end."),
+        reads: FirstEnd("With a removal, the policy only denies. A grant ends a permanent one."),
         since: 1, kind: Tenure(Policy), content: Plain, purpose: Setting,
         conflict: Inbox(K::Attachment), authority: Permission(NoWrite), markers: &[Gains],
         missed: DoubtsCall(AsLink), restates: Both, imported: true, creation: Separate,
