@@ -1,7 +1,7 @@
 //! Runs commands. [`table`] lists them.
 //!
-//! **Invariants.** Each AWS action that writes has one variant under its name, as has each of Writ's
-//! own.
+//! **Invariants.** Each AWS action that writes has one variant under its name, as has each of
+//! Writ's own.
 //!
 //! **Must not know:** the effect of an action.
 

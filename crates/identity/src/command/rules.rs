@@ -150,7 +150,7 @@ macro_rules! commands {
         #[expect(non_snake_case, reason = "each module has its variant's name")]
         mod row {$(
             pub(super) mod $name {
-                use super::super::*;
+                use $crate::command::table::*;
 
                 pub(in super::super) const READERS: Readers<$parameters> =
                     Readers($secret, $link, $operands, $removal, $search);

@@ -1,7 +1,7 @@
 //! The only view of the state that an entity's rules get.
 //!
-//! A [`Reader`] reads slots, indexes and names, and answers the questions of [`Doubted`]. The reader
-//! of a running command carries that command's footprint, so the command cannot read without it.
+//! A [`Reader`] reads slots, indexes and names, and answers the questions of [`Doubted`]. A
+//! running command's reader carries its footprint, so the command cannot read without it.
 //!
 //! **Invariants.** A reader changes no state. Without a footprint, it ignores every note.
 

@@ -1,8 +1,8 @@
 //! Names that are provisional, confirmed or lost, by this state and the control plane's decisions.
 //!
 //! An entity whose name the control plane has confirmed is the name's *holder*. Every other entity
-//! with that name is quarantined until it is renamed or deleted. Before a decision, all entities with
-//! one name are *rivals*. No call relies on a rival or on a quarantined entity.
+//! with that name is quarantined until it is renamed or deleted. Before a decision, all entities
+//! with one name are *rivals*. No call relies on a rival or on a quarantined entity.
 //!
 //! **Invariants.** Of the entities that must exist, at most one of each name may act.
 

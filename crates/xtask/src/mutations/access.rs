@@ -148,7 +148,8 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     Mutation {
         name: "prepared policies outlive what was decided about a name",
         file: "crates/identity/src/replicated/names.rs",
-        from: "        for name in changed {\n            self.contents.changes.note_name(&name);\n",
+        from: "        for name in changed {\n            \
+               self.contents.changes.note_name(&name);\n",
         to: "        for name in changed {\n",
         caught_by: "-p identity --test it names::what_was_prepared_falls_with_a_decision",
     },

@@ -44,9 +44,10 @@ pub(crate) fn limit(identity: &dyn Reader, account: AccountId) -> Option<Source>
     let escape = |c| if "*?$".contains(c) { format!("${{{c}}}") } else { String::from(c) };
     let arns = arns.chain([Arn::iam(account, "root")]);
     let arns = Vec::from_iter(arns.map(|it| String::from_iter(it.as_str().chars().map(escape))));
+    let actions = &identity.actions().guarded;
     let unless = |element: &str, value: &str| {
         let condition = json!({ "StringNotEquals": { KEY: value } });
-        json!({ "Effect": "Deny", "Action": identity.actions().guarded, element: arns, "Condition": condition })
+        json!({ "Effect": "Deny", "Action": actions, element: arns, "Condition": condition })
     };
     let named = Privilege::SERVICES.map(|service| format!("{service}:*"));
     let actions = [&named[..], &["*".to_owned()]].concat();

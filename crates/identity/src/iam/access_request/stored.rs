@@ -70,9 +70,8 @@ impl Request {
         if self.is_pending() && !stands() {
             "void".clone_into(&mut self.shown.status);
         }
-        let membership = group::link(self.user, self.group).read(identity);
-        if !matches!(Term::of(&membership), Term::Until(it) if it.ends_ms == self.shown.grant_ends_ms)
-        {
+        let term = Term::of(&group::link(self.user, self.group).read(identity));
+        if !matches!(term, Term::Until(it) if it.ends_ms == self.shown.grant_ends_ms) {
             self.shown.grant_ends_ms = 0;
         }
         self

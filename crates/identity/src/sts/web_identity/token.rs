@@ -271,7 +271,8 @@ fn tags(claims: &Map<String, Value>) -> Result<SessionTags, TokenRefusal> {
 mod tests {
     use expect_test::{Expect, expect};
 
-    use super::{super::claims::CLAIMS_MAX, *};
+    use super::*;
+    use crate::sts::web_identity::claims::CLAIMS_MAX;
 
     /// A token's claims, with some replaced or, by `null`, left out.
     fn claims(changes: &str) -> String {
