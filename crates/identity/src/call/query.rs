@@ -40,7 +40,7 @@ use crate::{
 macro_rules! queries {
     ($($name:ident($parameters:ty) -> $reply:ty => $run:path;)*) => {
         /// A reading action of IAM, or an action of STS that brings no MFA code. A node runs the
-        /// latter as [`Command::Issue`] if [`Query::issues`] is true.
+        /// latter as `Command::Issue` if [`Query::issues`] is true.
         #[derive(Clone, Debug, PartialEq, Eq)]
         pub enum Query {
             $(

@@ -31,7 +31,7 @@ pub(crate) const ENDED_SESSIONS: Bucket = Bucket(1);
 /// Changes when a group or policy comes or goes. It may be the twin of one in conflict.
 pub(crate) const SHARED_HEADS: Bucket = Bucket(3);
 
-/// A point in the sequence of one [`Identity`]'s changes.
+/// A point in the sequence of one state's changes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ChangePosition(pub(crate) u64);
 
