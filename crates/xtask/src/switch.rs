@@ -57,7 +57,8 @@ fn changed_body(mutation: &Mutation, text: &str) -> Option<(usize, String)> {
         |(_, body): &(_, Range<usize>)| body.contains(&at) && at + mutation.from.len() <= body.end;
     let mut functions = text[..at].rmatch_indices("fn ").filter_map(|it| function(text, it.0));
     let (signature, body) = functions.find(holds)?;
-    let is_opaque = signature.rsplit_once(") -> ").is_some_and(|it| it.1.contains("impl "));
+    let is_opaque = signature.contains(") -> impl ")
+        || signature.rsplit_once(") -> ").is_some_and(|it| it.1.contains("impl "));
     let changed = mutation.applied(&text[body.clone()])?;
     (!is_opaque && !signature.contains("const fn ")).then_some((body.start, changed))
 }
@@ -98,6 +99,12 @@ impl Node {
     }
 }
 ";
+
+    #[test]
+    fn a_function_that_returns_a_closure_gets_no_switch() {
+        let text = "fn adder() -> impl Fn(u8) -> u8 {\n    |it| it + 1\n}\n";
+        assert_eq!(changed_body(&mutation("+ 1", "+ 9"), text), None);
+    }
 
     #[test]
     fn a_function_starts_with_a_changed_copy_for_each_of_its_mutations() {
