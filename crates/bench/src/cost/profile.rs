@@ -9,9 +9,18 @@ use serde::{Deserialize, Serialize};
 use crate::error::Error;
 
 /// The allocator's entry points. They are C functions, so Rust's optimizer cannot inline them.
-const ALLOCATORS: [&str; 3] = ["mi_malloc_aligned", "mi_zalloc_aligned", "mi_realloc_aligned"];
+const ALLOCATORS: &[&str] = &[
+    "mi_malloc",
+    "mi_malloc_aligned",
+    "mi_wmalloc_small",
+    "mi_zalloc",
+    "mi_zalloc_aligned",
+    "mi_wzalloc_small",
+    "mi_realloc",
+    "mi_realloc_aligned",
+];
 /// The methods of the task that owns the node. The costliest one contains the others.
-const NODE_TASK: &str = "server::engine::handle::task::Task::";
+const NODE_TASK: &str = "<server::engine::handle::task::Task>::";
 const SHARE_MIN: f64 = 0.003;
 
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
@@ -70,8 +79,9 @@ impl Profile {
         }
         let allocators = ALLOCATORS.iter().filter_map(|name| parser.counts.get(name));
         let allocations = allocators.map(|counts| counts.calls).sum();
-        if allocations == 0 {
-            return Err(Error::Profile("names no allocator: the binary needs symbols".to_owned()));
+        if allocations < 2 * calls {
+            let cause = "the binary needs symbols, or the allocator has new entry points";
+            return Err(Error::Profile(format!("has under two allocations a call: {cause}")));
         }
         let each = |count: u64| count as f64 / calls as f64;
         let cost = Cost { instructions: each(total), allocations: each(allocations) };
@@ -148,7 +158,7 @@ mod tests {
 
     const DUMP: &str = "events: Ir\nfl=(1) ???\n\
         fn=(1) <A as B>::main\n0 398\n\
-        cfn=(2) server::engine::handle::task::Task::run\ncalls=2 0\n0 600\n\
+        cfn=(2) <server::engine::handle::task::Task>::run\ncalls=2 0\n0 600\n\
         cfn=(3) not_counted\ncalls=2 0\n0\n\n\
         fn=(2)\n+3 300\ncfn=(4) mi_malloc_aligned\ncalls=6 0\n* 200\n-1 100\n\
         cfn=(2)\ncalls=2 0\n0 50\n\n\
@@ -161,7 +171,7 @@ mod tests {
             "500 instructions, 3.0 allocations, 60% in the node's task",
             "inclusive  share     self    calls",
             "      499  99.8%      199     0.00  <A as B>::main",
-            "      300  60.0%      200     2.00  server::engine::handle::task::Task::run",
+            "      300  60.0%      200     2.00  <server::engine::handle::task::Task>::run",
             "      100  20.0%      100     3.00  mi_malloc_aligned",
         ];
         assert_eq!(Vec::from_iter(text.lines()), expected);
@@ -175,6 +185,7 @@ mod tests {
             ("0 398", "0 many", "`0 many`"),
             ("\nfn=(4)", "\nfn=(9)", "`fn=(9)`"),
             ("mi_malloc_aligned", "0x1234", "needs symbols"),
+            ("calls=6", "calls=3", "new entry points"),
         ] {
             let error = Profile::parse(&DUMP.replace(from, to), 2).unwrap_err().to_string();
             assert!(error.contains(reason), "{error}");
