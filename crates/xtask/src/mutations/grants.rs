@@ -31,7 +31,7 @@ pub(super) const MUTATIONS: &[Mutation] = &[
         file: "crates/identity/src/state/field/readings.rs",
         from: "side.ends_ms > 0).min_by_key",
         to: "side.ends_ms > 0).max_by_key",
-        caught_by: GRANTS,
+        caught_by: "-p identity --lib readings::",
     },
     Mutation {
         name: "grants: a new grant revives a session",

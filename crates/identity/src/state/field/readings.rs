@@ -218,3 +218,47 @@ impl Dated for v1::MfaCounter {
         self.last_step
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use crdt::{Hlc, NodeId};
+
+    use super::*;
+    use crate::{Principal, authz::access::caller_of};
+
+    /// Returns concurrent writes of these values. `None` is a removal.
+    fn siblings<M: Message>(values: &[Option<M>]) -> Vec<Sibling<Meta>> {
+        let author = caller_of("123456789012".parse().unwrap(), Principal::Root).author();
+        let meta = Arc::new(Meta::new(Hlc::default(), author, ""));
+        let sibling = |(node, value): (u32, &Option<M>)| Sibling {
+            dot: Dot::new(NodeId(node), 1),
+            meta: Arc::clone(&meta),
+            value: value.as_ref().map(|it| it.encode_to_vec().into()),
+        };
+        (1..).zip(values).map(sibling).collect()
+    }
+
+    #[test]
+    fn a_link_lasts_until_its_first_end_and_not_at_all_beside_a_removal() {
+        let until = |ends_ms| Some(v1::Tenure { ends_ms, ..Default::default() });
+        let term = FirstEnd::narrow(&siblings(&[until(9), until(0), until(5), until(7)]));
+        assert!(matches!(term, Term::Until(v1::Tenure { ends_ms: 5, .. })), "{term:?}");
+        assert!(matches!(FirstEnd::narrow(&siblings(&[until(0), until(0)])), Term::Permanent));
+        assert!(matches!(FirstEnd::narrow(&siblings(&[until(0), None])), Term::Never));
+    }
+
+    #[test]
+    fn a_concurrent_removal_ends_a_permission_but_no_restriction() {
+        let value = v1::Text { text: ACTIVE.to_owned() };
+        let raced = &siblings(&[Some(value.clone()), None]);
+        assert_eq!(<Certain as Reading<v1::Text>>::narrow(raced), None);
+        assert_eq!(<Decided as Reading<v1::Text>>::narrow(raced), Err(InConflict));
+        assert!(!Active::narrow(raced));
+        assert!(<Present as Reading<v1::Text>>::narrow(raced));
+        assert_eq!(<Restrictions as Reading<v1::Text>>::narrow(raced), [Some(value.clone())]);
+        let Versions { values, is_certain } = <Unanimous as Reading<v1::Text>>::narrow(raced);
+        assert_eq!((values, is_certain), (vec![value], false));
+    }
+}
