@@ -22,14 +22,14 @@ pub fn needs_no_permission(action: &str) -> bool {
 /// Returns true if the resource's own policy must allow the action even within one account.
 /// AWS has this rule for KMS key policies and role trust policies.
 pub fn needs_resource_policy(action: &str, resource: &str) -> bool {
-    let mut parts = resource.splitn(6, ':');
+    let mut parts = parts(resource);
     match parts.nth(2) {
-        Some("kms") => {
-            parts.nth(2).is_some_and(|name| name.starts_with("key/"))
+        Some(b"kms") => {
+            parts.nth(2).is_some_and(|name| name.starts_with(b"key/"))
                 && action.split_once(':').is_some_and(|(service, _)| equals(service, "kms"))
         }
-        Some("iam") => {
-            parts.nth(2).is_some_and(|name| name.starts_with("role/"))
+        Some(b"iam") => {
+            parts.nth(2).is_some_and(|name| name.starts_with(b"role/"))
                 && TRUSTED_ACTIONS.iter().any(|trusted| equals(action, trusted))
         }
         Some(_) | None => false,
@@ -38,9 +38,12 @@ pub fn needs_resource_policy(action: &str, resource: &str) -> bool {
 
 /// Returns true if the resource's policy is a role's trust policy for this action.
 pub fn is_assumption(action: &str, resource: &str) -> bool {
-    TRUSTED_ACTIONS.iter().any(|trusted| equals(action, trusted))
-        && resource.split(':').nth(2) == Some("iam")
-        && needs_resource_policy(action, resource)
+    parts(resource).nth(2) == Some(b"iam") && needs_resource_policy(action, resource)
+}
+
+/// Splits an ARN. For such short parts, a loop over the bytes is faster than `str::splitn`.
+fn parts(resource: &str) -> impl Iterator<Item = &[u8]> {
+    resource.as_bytes().splitn(6, |byte| *byte == b':')
 }
 
 pub(crate) fn equals(text: &str, lower_case: &str) -> bool {

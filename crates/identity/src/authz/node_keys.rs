@@ -65,5 +65,6 @@ pub(crate) fn insert_time(context: &mut Context, now: Timestamp) {
 
 /// Returns the account that a resource's ARN names.
 pub fn account_in(resource: &str) -> Option<AccountId> {
-    resource.strip_prefix("arn:")?.split(':').nth(3)?.parse().ok()
+    let account = resource.strip_prefix("arn:")?.as_bytes().split(|byte| *byte == b':').nth(3)?;
+    str::from_utf8(account).ok()?.parse().ok()
 }

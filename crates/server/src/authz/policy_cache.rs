@@ -32,7 +32,8 @@ const DOCUMENT_GROWTH: u64 = 12;
 
 /// The cache.
 pub struct PolicyCache {
-    profiles: Opaque<Cache<String, Arc<Profile>, Bytes>>,
+    /// Only an existing principal gets an entry, so a fast hash is safe for the names.
+    profiles: Opaque<Cache<String, Arc<Profile>, Bytes, foldhash::fast::RandomState>>,
     documents: Opaque<Cache<String, Arc<Document>, Bytes>>,
     /// The current limit of a cache that grows with the state.
     growing_limit: Option<AtomicU64>,
@@ -61,7 +62,13 @@ impl PolicyCache {
     pub fn new(bytes_max: u64, metrics: Arc<Metrics>) -> Self {
         let items = |bytes| usize::try_from(bytes / BYTES_EACH).unwrap_or(usize::MAX);
         Self {
-            profiles: Opaque::new(Cache::with_weighter(items(bytes_max), bytes_max, Bytes)),
+            profiles: Opaque::new(Cache::with(
+                items(bytes_max),
+                bytes_max,
+                Bytes,
+                Default::default(),
+                Default::default(),
+            )),
             documents: Opaque::new(Cache::with_weighter(
                 items(DOCUMENT_BYTES_MAX),
                 DOCUMENT_BYTES_MAX,

@@ -73,7 +73,10 @@ impl Text {
         self.raw(r#","statements":"#).list(&reply.statements, |text, statement| {
             let v1::Statement { policy, sid, index, allows } = statement;
             text.raw(r#"{"policy":"#).string(policy).raw(r#","sid":"#).string(sid);
-            text.raw(r#","index":"#).value(index).raw(r#","allows":"#).flag(*allows);
+            text.raw(r#","index":"#)
+                .raw(itoa::Buffer::new().format(*index))
+                .raw(r#","allows":"#)
+                .flag(*allows);
         });
         if !reply.error_code.is_empty() {
             let error = json!({"code": reply.error_code, "message": reply.error_message});
