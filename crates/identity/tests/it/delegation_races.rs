@@ -1,6 +1,7 @@
 //! No race about a delegation request widens access: what is allowed once two nodes have each
 //! other's calls, every order of these calls on one node allows.
 
+use crdt::Barrier;
 use identity::{Caller, Error, Reply};
 
 use crate::{
@@ -225,6 +226,56 @@ fn what_a_delegate_did_counts_only_if_each_who_let_it_in_could() {
         let said = history.run(&format!("a: {revoked}\nsync\n{may}"));
         assert!(said.contains(wanted), "{said}");
     }
+}
+
+/// Returns a history with a delegate of `ann`. Its calls have no record, so only the coarse rule
+/// can doubt them.
+fn with_delegate(setup: &str) -> History {
+    let mut history = History::new();
+    history.run(SETUP);
+    history.run(setup);
+    STAGES[3].iter().for_each(|step| _ = history.run(step));
+    history
+        .run("sync\nopen delegate root@222222222222 GetDelegatedAccessToken key3\nsync\ncollect");
+    history
+}
+
+#[test]
+fn a_delegates_call_is_doubted_if_a_policy_of_its_approver_changed() {
+    let mut history = with_delegate(
+        "root CreatePolicy Admin allow:*
+        root AttachUserPolicy ann Admin
+        root DeleteUserPolicy ann in",
+    );
+    let said = history.run(
+        "b: delegate PutUserPolicy eve in allow:s3:*
+        a: root CreatePolicyVersion Admin allow:s3:Get* default",
+    );
+    assert!(!said.contains("Error") && !said.contains("Denied"), "{said}");
+    let said = history.run("sync\nmay arn:aws:iam::123456789012:user/eve s3:GetObject *");
+    assert!(said.contains("ImplicitDeny"), "{said}");
+}
+
+/// Node b collects the first rival before the call that relied on it arrives. A record in the
+/// second rival would hold that collection back.
+#[test]
+fn a_delegates_call_is_doubted_by_the_rival_of_a_stable_write() {
+    let mut history = with_delegate("sync");
+    history.run(
+        "a: root PutUserPolicy ann in allow:iam:*\nb: delegate PutUserPolicy ann in allow:s3:*",
+    );
+    let [a, b] = &mut history.replicas;
+    let stable = a.identity.state().vector().clone();
+    b.identity.apply(a.log.last().unwrap()).unwrap();
+    let number = b.identity.state().collected() + 1;
+    let barrier = Barrier { number, stable, cut: b.identity.state().vector().clone() };
+    assert!(b.identity.collect(&barrier).is_some());
+    let said = history.run("a: delegate PutUserPolicy eve in allow:s3:*");
+    assert!(said.contains("done"), "{said}");
+    history.exchange();
+    assert!(history.replicas[0].identity.collect(&barrier).is_some());
+    let [a, b] = &history.replicas;
+    assert_eq!(a.identity.digest(), b.identity.digest());
 }
 
 #[test]

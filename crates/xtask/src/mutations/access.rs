@@ -24,7 +24,7 @@ pub(super) const MUTATIONS: &[Mutation] = &[
         file: "crates/identity/src/merge/doubt/rests.rs",
         from: "rests.extend(others(ATTACHMENT.tag(), owner));",
         to: "",
-        caught_by: "-p identity --test it race::histories_that_once_widened",
+        caught_by: "-p identity --test it a_delegates_call_is_doubted_if_a_policy",
     },
     Mutation {
         name: "a right does not rest on what is said of who is changed",
@@ -45,7 +45,7 @@ pub(super) const MUTATIONS: &[Mutation] = &[
         file: "crates/identity/src/merge/doubt/change.rs",
         from: "MarkerRule::SetsPassword => {",
         to: "MarkerRule::SetsPassword if is_set => {} MarkerRule::SetsPassword => {",
-        caught_by: "-p identity --test it race::histories_that_once_widened",
+        caught_by: "-p identity --test it console::a_write_that_races_the_end_of_its_session",
     },
     Mutation {
         name: "who detaches a guard rail does not rely on another one staying",
@@ -440,7 +440,7 @@ pub(super) const MUTATIONS: &[Mutation] = &[
         file: "crates/identity/src/merge/doubt.rs",
         from: "doubters.iter().chain(rivals).all(",
         to: "doubters.iter().chain(rivals).take(doubters.len()).all(",
-        caught_by: "-p identity --test it collect::who_wrote_one_thing",
+        caught_by: "-p identity --test it a_delegates_call_is_doubted_by_the_rival",
     },
     Mutation {
         name: "what a doubted call took away takes nothing any more",
