@@ -283,11 +283,13 @@ impl Log {
         self.kept_bytes
     }
 
-    /// The bytes of the records that are kept behind an lsn.
+    /// Returns the bytes of the kept records after an lsn. It visits the shorter side of that lsn.
     pub(crate) fn bytes_behind(&self, lsn: u64) -> u64 {
         let from = lsn.saturating_sub(self.base_lsn);
         let from = usize::try_from(from).unwrap_or(usize::MAX).min(self.kept.len());
-        self.kept.range(from..).map(|record| u64::from(record.bytes)).sum()
+        let sum = |range| self.kept.range(range).map(|record| u64::from(record.bytes)).sum::<u64>();
+        let count = self.kept.len();
+        if from < count / 2 { self.kept_bytes - sum(0..from) } else { sum(from..count) }
     }
 
     /// The first lsn up to which the records that are kept have at least so many bytes, or

@@ -4,6 +4,8 @@
 //!
 //! **Must not know:** what the text means.
 
+use std::borrow::Cow;
+
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode, percent_encode};
 use thiserror::Error;
 
@@ -43,7 +45,10 @@ pub(crate) fn decode(bytes: &[u8]) -> Result<Vec<u8>, EscapeError> {
     }
     let spaced: Vec<u8> =
         bytes.iter().map(|&byte| if byte == b'+' { b' ' } else { byte }).collect();
-    Ok(percent_decode(&spaced).collect())
+    Ok(match Cow::from(percent_decode(&spaced)) {
+        Cow::Borrowed(_) => spaced,
+        Cow::Owned(decoded) => decoded,
+    })
 }
 
 #[cfg(test)]
