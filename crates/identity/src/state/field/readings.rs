@@ -224,13 +224,14 @@ mod tests {
     use std::sync::Arc;
 
     use crdt::{Hlc, NodeId};
+    use model::{Author, Credential, UniqueId};
 
     use super::*;
-    use crate::{Principal, authz::access::caller_of};
 
     /// Returns concurrent writes of these values. `None` is a removal.
     fn siblings<M: Message>(values: &[Option<M>]) -> Vec<Sibling<Meta>> {
-        let author = caller_of("123456789012".parse().unwrap(), Principal::Root).author();
+        let principal = UniqueId::root("123456789012".parse().unwrap());
+        let author = Author { principal, credential: Credential::Node(1) };
         let meta = Arc::new(Meta::new(Hlc::default(), author, ""));
         let sibling = |(node, value): (u32, &Option<M>)| Sibling {
             dot: Dot::new(NodeId(node), 1),
