@@ -49,9 +49,20 @@ const ALGORITHM: &str = "AWS4-HMAC-SHA256";
 const TERMINATOR: &str = "aws4_request";
 const ACCESS_KEY_ID_CHARS_MAX: usize = 128;
 
+/// A header's name and value, owned or borrowed.
+pub trait Header {
+    /// Returns the name and the value.
+    fn pair(&self) -> (&str, &[u8]);
+}
+
+impl<N: AsRef<str>, V: AsRef<[u8]>> Header for (N, V) {
+    fn pair(&self) -> (&str, &[u8]) {
+        (self.0.as_ref(), self.1.as_ref())
+    }
+}
+
 /// A request as it came in, or as it will be sent.
-#[derive(Clone, Copy)]
-pub struct HttpRequest<'a> {
+pub struct HttpRequest<'a, H = (String, Vec<u8>)> {
     /// `POST`.
     pub method: &'a str,
     /// The path, escaped as on the wire.
@@ -59,7 +70,7 @@ pub struct HttpRequest<'a> {
     /// What follows the path's `?`, escaped as on the wire, or empty.
     pub query: &'a str,
     /// Names in lower case, in the order of the wire. HTTP/2's `:authority` stands here as `host`.
-    pub headers: &'a [(String, Vec<u8>)],
+    pub headers: &'a [H],
     /// The whole body.
     pub body: &'a [u8],
 }
@@ -152,7 +163,7 @@ pub struct SignedHead {
 impl SignedHead {
     /// Takes a head apart that is signed in its header or in its query string.
     pub fn parse_either(
-        request: &HttpRequest<'_>,
+        request: &HttpRequest<'_, impl Header>,
         services: &'static [&'static str],
     ) -> Result<Self, AuthError> {
         let Some(presigned) = Presigned::read(request.query)? else {
@@ -162,7 +173,7 @@ impl SignedHead {
     }
 
     fn from_query(
-        request: &HttpRequest<'_>,
+        request: &HttpRequest<'_, impl Header>,
         presigned: Presigned,
         verifier: Verifier,
     ) -> Result<Self, AuthError> {
@@ -186,7 +197,7 @@ impl SignedHead {
 
     /// Takes a head apart that is signed in its header.
     pub fn parse(
-        request: &HttpRequest<'_>,
+        request: &HttpRequest<'_, impl Header>,
         services: &'static [&'static str],
     ) -> Result<Self, AuthError> {
         match Presigned::read(request.query) {
@@ -197,7 +208,10 @@ impl SignedHead {
         Self::from_header(request, Verifier::Endpoint(services))
     }
 
-    fn from_header(request: &HttpRequest<'_>, verifier: Verifier) -> Result<Self, AuthError> {
+    fn from_header(
+        request: &HttpRequest<'_, impl Header>,
+        verifier: Verifier,
+    ) -> Result<Self, AuthError> {
         let headers = Headers::once(request.headers)?;
         let authorization = match headers.text("authorization") {
             None => return Err(AuthError::MissingAuthenticationToken),
@@ -208,7 +222,7 @@ impl SignedHead {
     }
 
     fn new(
-        request: &HttpRequest<'_>,
+        request: &HttpRequest<'_, impl Header>,
         headers: &Headers<'_>,
         authorization: &Authorization<'_>,
         date: Timestamp,
@@ -261,7 +275,7 @@ impl SignedRequest {
     /// those that the endpoint accepts, [`API_SERVICES`] for one; any region is accepted, because
     /// clients sign with whichever one they are configured for.
     pub fn parse_either(
-        request: &HttpRequest<'_>,
+        request: &HttpRequest<'_, impl Header>,
         services: &'static [&'static str],
     ) -> Result<Self, AuthError> {
         SignedHead::parse_either(request, services)?.with_body(request.body)
@@ -269,7 +283,7 @@ impl SignedRequest {
 
     /// Takes a request apart that is signed in its header.
     pub fn parse(
-        request: &HttpRequest<'_>,
+        request: &HttpRequest<'_, impl Header>,
         services: &'static [&'static str],
     ) -> Result<Self, AuthError> {
         SignedHead::parse(request, services)?.with_body(request.body)
@@ -500,9 +514,10 @@ fn is_unsigned_payload(hash: &[u8]) -> bool {
 }
 
 fn string_to_sign(date: Timestamp, scope: Scope<'_>, canonical: Sha256) -> String {
-    let hash = hex(&canonical.finalize());
+    let mut hash = [0; 64];
+    let hash = data_encoding::HEXLOWER.encode_mut_str(&canonical.finalize(), &mut hash);
     let basic = date.to_basic();
-    [ALGORITHM, &basic, &scope_text(&basic, scope), &hash].join("\n")
+    [ALGORITHM, &basic, &scope_text(&basic, scope), hash].join("\n")
 }
 
 fn scope_text(basic_date: &str, Scope { region, service }: Scope<'_>) -> String {

@@ -5,7 +5,7 @@
 //!
 //! **Must not know:** keys, dates, scopes.
 
-use super::{AuthError, HttpRequest, verifier::is_s3};
+use super::{AuthError, Header, HttpRequest, verifier::is_s3};
 use crate::protocol::percent::{RESERVED, decode, encode};
 
 /// Headers whose meaning is lost if they are given twice.
@@ -22,17 +22,17 @@ const ONCE: &[&str] = &[
 const USUAL_BYTES: usize = 512;
 
 /// A request's headers, sorted by [`key`]. Equal names keep the order of the wire.
-pub(super) struct Headers<'a>(Vec<&'a (String, Vec<u8>)>);
+pub(super) struct Headers<'a>(Vec<(&'a str, &'a [u8])>);
 
 impl<'a> Headers<'a> {
-    pub(super) fn new(headers: impl IntoIterator<Item = &'a (String, Vec<u8>)>) -> Self {
-        let mut headers = Vec::from_iter(headers);
+    pub(super) fn new(headers: impl IntoIterator<Item = &'a (impl Header + 'a)>) -> Self {
+        let mut headers: Vec<_> = headers.into_iter().map(Header::pair).collect();
         headers.sort_by_key(|(name, _)| key(name));
         Self(headers)
     }
 
     /// Those of a request that came in, unless one is there twice that must not be.
-    pub(super) fn once(headers: &'a [(String, Vec<u8>)]) -> Result<Self, AuthError> {
+    pub(super) fn once(headers: &'a [impl Header]) -> Result<Self, AuthError> {
         let headers = Self::new(headers);
         let pairs = headers.names().zip(headers.names().skip(1)).filter(|(one, next)| one == next);
         let repeated = pairs.filter_map(|(name, _)| ONCE.iter().find(|once| **once == name)).min();
@@ -41,14 +41,14 @@ impl<'a> Headers<'a> {
 
     /// The name of each header, with repetitions and not in alphabetical order.
     pub(super) fn names(&self) -> impl Iterator<Item = &'a str> {
-        self.0.iter().map(|(name, _)| name.as_str())
+        self.0.iter().map(|(name, _)| *name)
     }
 
     /// The values of all headers of this name.
     pub(super) fn get(&self, wanted: &str) -> impl Iterator<Item = &'a [u8]> {
         let (_, from) =
             self.0.split_at(self.0.partition_point(|(name, _)| key(name) < key(wanted)));
-        from.iter().map_while(move |(name, value)| (name == wanted).then_some(value.as_slice()))
+        from.iter().map_while(move |&(name, value)| (name == wanted).then_some(value))
     }
 
     pub(super) fn has(&self, name: &str) -> bool {
@@ -68,7 +68,7 @@ fn key(name: &str) -> (usize, &str) {
 
 /// The canonical form up to the body's hash, which is its last line.
 pub(super) fn canonical_head(
-    request: &HttpRequest<'_>,
+    request: &HttpRequest<'_, impl Header>,
     service: &str,
     headers: &Headers<'_>,
     signed: &[&str],
@@ -90,7 +90,10 @@ pub(super) fn canonical_head(
         canonical.push(b'\n');
     }
     canonical.push(b'\n');
-    canonical.extend_from_slice(signed.join(";").as_bytes());
+    for (at, name) in signed.iter().enumerate() {
+        canonical.extend((at > 0).then_some(b';'));
+        canonical.extend_from_slice(name.as_bytes());
+    }
     canonical.push(b'\n');
     Ok(canonical)
 }

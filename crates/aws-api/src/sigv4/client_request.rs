@@ -4,13 +4,13 @@
 //! body's hash, it must equal any hash that the client signed. Only an S3 store is trusted to
 //! compare a signed hash by itself. Chunk signatures are not verified.
 
-use std::fmt;
+use std::{borrow::Cow, fmt};
 
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
 
 use super::{
     AuthError::{self, MalformedRequest},
-    HttpRequest, PRESIGNED_SECS, SignedHead, SignedRequest, is_unsigned_payload,
+    Header, HttpRequest, PRESIGNED_SECS, SignedHead, SignedRequest, is_unsigned_payload,
     presigned::{Presigned, text},
     verifier::{Verifier, is_own, is_s3},
 };
@@ -126,15 +126,16 @@ impl ClientRequest {
         }
     }
 
-    fn headers_with_host(&self, url: &Url<'_>) -> Result<Vec<(String, Vec<u8>)>, AuthError> {
-        let lower = |(name, value): &(String, String)| {
-            (name.to_ascii_lowercase(), value.clone().into_bytes())
-        };
-        let mut headers: Vec<_> = self.headers.iter().map(lower).collect();
+    fn headers_with_host<'a>(
+        &'a self,
+        url: &Url<'a>,
+    ) -> Result<Vec<(Cow<'a, str>, &'a str)>, AuthError> {
+        let mut headers = Vec::with_capacity(self.headers.len() + 1);
+        headers.extend(self.headers.iter().map(|(name, value)| (lower_case(name), value.as_str())));
         let authority = url.authority.map(|authority| url.without_default_port(authority));
         match (self.header("host"), authority) {
             (None, None) => return Err(MalformedRequest("A relative `url` needs a Host header")),
-            (None, Some(authority)) => headers.push(("host".to_owned(), authority.into())),
+            (None, Some(authority)) => headers.push(("host".into(), authority)),
             (Some(host), Some(authority))
                 if !url.without_default_port(host).eq_ignore_ascii_case(authority) =>
             {
@@ -187,7 +188,7 @@ impl SignedRequest {
 }
 
 fn presigned_head(
-    request: &HttpRequest<'_>,
+    request: &HttpRequest<'_, impl Header>,
     presigned: Presigned,
 ) -> Result<SignedHead, AuthError> {
     let expires_secs = presigned.expires_secs;
@@ -246,6 +247,13 @@ fn parameter(query: &str, wanted: &str) -> Result<Option<String>, AuthError> {
         }
     }
     Ok(found)
+}
+
+fn lower_case(name: &str) -> Cow<'_, str> {
+    match any(name.as_bytes(), |byte| byte.is_ascii_uppercase()) {
+        true => name.to_ascii_lowercase().into(),
+        false => name.into(),
+    }
 }
 
 /// RFC 9110, section 5.6.2.

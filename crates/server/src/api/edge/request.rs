@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 
 use aws_api::{ApiError, Fault, sigv4::HttpRequest};
-use http::{HeaderMap, HeaderName, Method, header, request::Parts};
+use http::{HeaderMap, HeaderName, HeaderValue, Method, header, request::Parts};
 use identity::RequestContext;
 use rpc::bodies::{BodyError, BodyLimits};
 
@@ -80,13 +80,12 @@ pub(crate) fn tokens(parts: &Parts) -> Option<String> {
 }
 
 /// Returns the headers in the form that [`as_signed`] takes.
-pub fn signable_headers(parts: &Parts) -> Vec<(String, Vec<u8>)> {
-    let headers = parts.headers.iter();
-    headers.map(|(name, value)| (name.as_str().to_owned(), value.as_bytes().to_vec())).collect()
+pub fn signable_headers(parts: &Parts) -> Vec<(&HeaderName, &HeaderValue)> {
+    parts.headers.iter().collect()
 }
 
 /// A request's head as it was signed.
-pub fn as_signed<'a>(parts: &'a Parts, headers: &'a [(String, Vec<u8>)]) -> HttpRequest<'a> {
+pub fn as_signed<'a, H>(parts: &'a Parts, headers: &'a [H]) -> HttpRequest<'a, H> {
     HttpRequest {
         method: parts.method.as_str(),
         path: parts.uri.path(),
@@ -98,7 +97,7 @@ pub fn as_signed<'a>(parts: &'a Parts, headers: &'a [(String, Vec<u8>)]) -> Http
 
 #[cfg(test)]
 mod tests {
-    use http::{HeaderValue, Request};
+    use http::Request;
 
     use super::*;
     use crate::api::listener::Limits;
