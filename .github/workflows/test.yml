@@ -27,6 +27,7 @@ jobs:
       - uses: ./.github/actions/setup
       - run: ./test all
       - run: cargo xtask still-applies
+      - run: tests/soak models
       - run: SOAK_PROFILE=dev tests/soak races 10000
       - run: |
           for part in programs pages scenarios; do

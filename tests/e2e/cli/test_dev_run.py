@@ -162,6 +162,7 @@ def test_the_guide_takes_a_script_from_flaky_to_correct(run, tmp_path):
     assert run(*second).stdout == "arn:aws:iam::123456789012:user/ada\n"
 
 
+@pytest.mark.soak("WRIT_PROGRAMS")
 def test_the_report_names_the_read_that_made_opentofu_forget_an_attachment(run, tmp_path):
     tofu = Terraform(tmp_path, {}, {}, "stale/main.tf")
     script = shlex.split(blocks("sh")[2])[-1].replace(" tofu ", f" {tofu.program} ")

@@ -3,7 +3,8 @@
 A user has only the operation's action. The test reads the store with the store's own key, and fails
 if a request changes or shows anything that is not the operation's own.
 
-`tests/soak programs` sends the complete cross. Other runs send a sample, whose seed is SOAK_FROM.
+`tests/soak programs` sends the complete cross. Other runs send one store a sample, whose seed is
+SOAK_FROM.
 """
 
 import collections
@@ -322,9 +323,8 @@ def faults(store, directory, chance):
         return "\n".join(found)
 
 
-@pytest.mark.parametrize("store", STORES)
-def test_a_sample_changes_and_shows_only_the_operations_own(store, tmp_path):
-    found = faults(store, tmp_path, random.Random(SEED))
+def test_a_sample_changes_and_shows_only_the_operations_own(tmp_path):
+    found = faults(STORES[0], tmp_path, random.Random(SEED))
     assert not found, found
 
 

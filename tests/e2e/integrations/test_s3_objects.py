@@ -4,6 +4,7 @@ A session gets only the permissions that Writ's denials name, until its request 
 then reads the store with the store's own key. The request may have changed, shown or listed only
 the objects in those permissions, and a write that succeeded must have changed the first of them.
 
+`./test all` takes one store, and `tests/soak programs` the others.
 WRIT_S3_REQUESTS sets the number of requests for each store, and SOAK_FROM the seed.
 """
 
@@ -221,7 +222,10 @@ def faults(store, request, reply, needed, found):
             yield f"did not store {path!r}"
 
 
-@pytest.mark.parametrize("name", STORES)
+@pytest.mark.parametrize(
+    "name",
+    [STORES[0], *(pytest.param(it, marks=pytest.mark.soak("WRIT_PROGRAMS")) for it in STORES[1:])],
+)
 def test_the_store_acts_on_the_object_that_writ_checked(name, tmp_path):
     with open_gateway(name, tmp_path) as gateway:
         store, chance = Store(gateway), random.Random(SEED)
