@@ -257,13 +257,15 @@ fn a_delegates_call_is_doubted_if_a_policy_of_its_approver_changed() {
 }
 
 /// Node b collects the first rival before the call that relied on it arrives. A record in the
-/// second rival would hold that collection back.
+/// second rival would hold that collection back. Both rivals add a policy: one that replaced a
+/// policy would doubt the call by itself.
 #[test]
 fn a_delegates_call_is_doubted_by_the_rival_of_a_stable_write() {
     let mut history = with_delegate("sync");
-    history.run(
-        "a: root PutUserPolicy ann in allow:iam:*\nb: delegate PutUserPolicy ann in allow:s3:*",
+    let said = history.run(
+        "a: root PutUserPolicy ann new allow:iam:*\nb: delegate PutUserPolicy ann new allow:s3:*",
     );
+    assert_eq!(said.matches("done").count(), 2, "{said}");
     let [a, b] = &mut history.replicas;
     let stable = a.identity.state().vector().clone();
     b.identity.apply(a.log.last().unwrap()).unwrap();
