@@ -85,7 +85,7 @@ const BUGS: &[Bug] = &[
         edits: &[(
             "crates/identity/src/authz/effective.rs",
             "is_member && identity.can_act(group)",
-            "(is_member || edge.must().is_none()) && identity.can_act(group)",
+            "(is_member || matches!(edge, Term::Never)) && identity.can_act(group)",
         )],
     },
     Bug {
