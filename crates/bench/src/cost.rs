@@ -25,6 +25,7 @@ use crate::{Setting, cluster::Cluster, error::Error, process::cpu_seconds, write
 
 /// The printed profile leaves out functions below this share.
 const PRINTED_SHARE_MIN: f64 = 0.05;
+const ATTEMPTS: u32 = 5;
 
 #[derive(Debug, Args)]
 #[command(next_help_heading = "Options of `cost`")]
@@ -106,7 +107,25 @@ pub(crate) async fn run(setting: &Setting, options: &Options) -> Result<CostRepo
     Ok(report)
 }
 
+/// Valgrind can stall a node until its peers send their transactions again. Such a run does not
+/// show the cost of one call, so it is repeated.
 async fn measure(
+    setting: &Setting,
+    options: &Options,
+    call: Call,
+    binary: &Path,
+    name: &str,
+) -> Result<Measured, Error> {
+    for _ in 0..ATTEMPTS {
+        let measured = measure_once(setting, options, call, binary, name).await?;
+        if !measured.profile.has_resends() {
+            return Ok(measured);
+        }
+    }
+    Err(Error::Profile(format!("of `{name}` has resent transactions in each of {ATTEMPTS} runs")))
+}
+
+async fn measure_once(
     setting: &Setting,
     options: &Options,
     call: Call,

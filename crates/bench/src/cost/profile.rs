@@ -21,6 +21,9 @@ const ALLOCATORS: &[&str] = &[
 ];
 /// The methods of the task that owns the node. The costliest one contains the others.
 const NODE_TASK: &str = "<server::engine::handle::task::Task>::";
+/// Runs once for each transaction that arrives.
+const DECODE: &str = "wire::transaction::decode";
+const ARRIVALS_MAX: f64 = 1.1;
 const SHARE_MIN: f64 = 0.003;
 
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
@@ -99,6 +102,11 @@ impl Profile {
         Ok(Self { cost, node_task_share, functions })
     }
 
+    /// Returns true if the node received more transactions than there were calls.
+    pub(super) fn has_resends(&self) -> bool {
+        self.functions.iter().any(|it| it.name == DECODE && it.calls > ARRIVALS_MAX)
+    }
+
     /// Shows the functions above a share of the instructions.
     pub(super) fn above(&self, share_min: f64) -> impl fmt::Display {
         fmt::from_fn(move |f| {
@@ -175,6 +183,14 @@ mod tests {
             "      100  20.0%      100     3.00  mi_malloc_aligned",
         ];
         assert_eq!(Vec::from_iter(text.lines()), expected);
+    }
+
+    #[test]
+    fn a_transaction_that_arrives_twice_is_a_resend() {
+        let dump = DUMP.replace("<server::engine::handle::task::Task>::run", DECODE);
+        assert!(Profile::parse(&dump, 2).unwrap().has_resends());
+        let once = dump.replace("cfn=(2)\ncalls=2", "cfn=(2)\ncalls=0");
+        assert!(!Profile::parse(&once, 2).unwrap().has_resends());
     }
 
     #[test]
