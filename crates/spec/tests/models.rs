@@ -6,7 +6,6 @@ use spec::{Rule, Verdict, check};
 const PAGE: &str = "../../docs/design/models.md";
 
 #[test]
-#[ignore = "takes minutes and runs no product code: `tests/soak models`"]
 fn every_scenario_holds_in_the_states_that_the_manual_counts() {
     let (mut checked, mut missing) = (Vec::new(), Vec::new());
     for scenario in Rule::ALL.iter().map(|rule| rule.scenario()) {
@@ -25,7 +24,6 @@ fn every_scenario_holds_in_the_states_that_the_manual_counts() {
 }
 
 #[test]
-#[ignore = "takes minutes and runs no product code: `tests/soak models`"]
 fn every_rule_is_necessary() {
     let mut text = String::new();
     for rule in Rule::ALL {
