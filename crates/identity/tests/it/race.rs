@@ -20,6 +20,7 @@
 //!
 //! A history with conflicts runs again with an administrator's decisions (`decisions.rs`), which
 //! must lose no revocation (`revocations.rs`). `pairs.rs` enumerates the short histories.
+//! `namesakes.rs` checks the revocations by name, for entities that are replaced or come back.
 //!
 //! The other side is the cost of a race. A *needless denial* is a question that the merge refuses
 //! and every order allows. A *needless doubt* is a doubted call that every order accepts, and whose
@@ -44,6 +45,7 @@ mod held;
 mod import;
 mod instances;
 mod kept;
+mod namesakes;
 mod nodes;
 mod outage;
 mod pairs;

@@ -1,7 +1,8 @@
 //! Runs the histories of `testdata/decisions.txt`, each with its right answer.
 
 use identity::{
-    Identity, Page,
+    Error, Identity, Page,
+    sts::web_identity::bearer::Mapping,
     analysis::DecisionPreview,
     resolution::cause::{self, Decision},
 };
@@ -11,6 +12,7 @@ use policy::analysis::Analyzer;
 use super::{
     Subjects,
     decisions::{EXPIRE, HEAL, SETTLE},
+    nodes::Node,
     plan::Plan,
     run,
     world::World,
@@ -167,4 +169,71 @@ fn wrong_answers<'a>(world: &World, plan: &Plan, expected: &'a str) -> Vec<&'a s
     }
     allowed.extend(race.has_conflicts().then_some("conflicts"));
     expected.split("; ").filter(|it| allowed.contains(&it[1..]) != it.starts_with('+')).collect()
+}
+
+#[test]
+fn a_disabling_reaches_the_user_that_lost_the_name() {
+    let world = World::new();
+    let plan = "PutUserPolicy adm x allow:s3:* | a CreateUser eve; a AttachUserPolicy eve P; \
+        c CreateUser eve; c AttachUserPolicy eve P";
+    let race = world.race(&plan.parse().unwrap());
+    let (identity, _) = race.decided().unwrap();
+    let ids = Vec::from_iter(race.operations.iter().filter_map(|it| it.naming.made));
+    let mut node = Node { identity, log: Vec::new(), seen: 0 };
+    world.operate((0, &mut node), (&[], &[]), "DisableUser eve", 1_000).unwrap();
+    let is_disabled = |id: &_| identity::import::is_disabled(&node.identity, world.root.account, *id);
+    assert_eq!(Vec::from_iter(ids.iter().map(is_disabled)), [true, true]);
+}
+
+#[test]
+fn an_undelete_reports_that_a_later_user_with_the_external_id_left() {
+    let world = World::new();
+    for (calls, has_left) in [
+        ("a DisableUser eve; a DeleteUser eve", true),
+        ("a ScimDeleteUser eve", true),
+        ("a DeleteUser eve", false),
+    ] {
+        let plan = format!(
+            "ScimUpdateUser bob - id:x | a adm!ScimDeleteUser bob; a {SETTLE}; \
+             a ScimCreateUser eve id:x; {calls}; a {SETTLE}"
+        );
+        let merged = world.race(&plan.parse().unwrap()).merged;
+        let step = &world.undelete_steps(&merged, "user/bob")[0];
+        assert_eq!(step.notes.concat().contains("already disabled"), has_left, "{step:?}");
+        assert_eq!(step.refusal, "");
+    }
+}
+
+#[test]
+fn an_undelete_returns_a_deny_whose_removal_was_rejected_an_hour_earlier() {
+    let world = World::new();
+    // Each step takes a second.
+    let plan = format!(
+        "PutUserPolicy bob i allow:s3:*; PutUserPolicy bob no deny:s3:Get* | a DisableUser adm; \
+         c adm!DeleteUserPolicy bob no; {}c ScimDeleteUser bob; a {HEAL}; a Reject *; \
+         a Undelete user/bob; a EnableUser bob",
+        "b<a; ".repeat(3_600)
+    );
+    let expected = r#"-May(bob, "s3:GetObject"); +May(bob, "s3:PutObject")"#;
+    assert_eq!(wrong_answers(&world, &plan.parse().unwrap(), expected), [""; 0]);
+}
+
+#[test]
+fn an_undelete_is_refused_for_a_user_that_a_role_of_another_account_denies() {
+    let world = World::new();
+    let trust = r#"{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":"sts:AssumeRole","Principal":{"AWS":"123456789012"}},{"Effect":"Deny","Action":"sts:AssumeRole","Principal":{"AWS":"arn:aws:iam::123456789012:user/bob"}}]}"#;
+    let plan = format!("boss!CreateRole far {trust} | a ScimDeleteUser bob; a {SETTLE}");
+    let merged = world.race(&plan.parse().unwrap()).merged;
+    let step = &world.undelete_steps(&merged, "user/bob")[0];
+    assert!(step.refusal.contains("a trust policy of account 999999999999"), "{step:?}");
+}
+
+#[test]
+fn a_token_from_before_a_deletion_is_refused_if_the_first_provider_is_concurrent() {
+    let (world, mapping) = (World::new(), Mapping::ExternalId("name".to_owned()));
+    let plan = "DeleteOpenIDConnectProvider idp; ScimUpdateUser bob - id:y | \
+        a CreateOpenIDConnectProvider idp web thumb:1; c ScimDeleteUser bob";
+    let merged = world.race(&plan.parse().unwrap()).merged;
+    let bearer = world.bearer_since(&merged, &mapping, "y", BEGIN_SECS);
+    assert!(matches!(bearer, Err(Error::AccessDenied { .. })), "{bearer:?}");
 }

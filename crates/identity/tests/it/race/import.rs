@@ -4,10 +4,11 @@
 //! The other entity types work alike. `ImportAwsPolicy NAME doc:DOCUMENT` loads an AWS policy.
 //!
 //! A part is `policy:NAME`, `limit:NAME`, `group:NAME`, `granted:GROUP`, `role:NAME`,
-//! `doc:DOCUMENT`, `secs:N`, `KEY=VALUE`, `disabled`, or a trust policy.
+//! `doc:DOCUMENT`, `secs:N`, `KEY=VALUE`, `disabled`, or a trust policy. With `undo:USER`, the
+//! update undoes that user's calls.
 
 use identity::{Command, EntityType, Error, Identity, import::ImportEntity};
-use wire::v1::{ImportMode, ImportedEntity, ImportedGrant, NamedText};
+use wire::v1::{ImportMode, ImportedEntity, ImportedGrant, NamedText, Undoing};
 
 use super::world::World;
 use crate::{
@@ -63,6 +64,10 @@ impl World {
                 entity.granted_groups.push(ImportedGrant { name: name.into(), ends_ms: ENDS_MS });
             }
             Some(("role", name)) => entity.role_name = Some(name.to_owned()),
+            Some(("undo", author)) => {
+                let author_id = self.find(identity, "User", author).unwrap().to_string();
+                entity.undoing = Some(Undoing { author_id, position: String::new() });
+            }
             Some(("secs", secs)) => entity.max_session_seconds = secs.parse().ok(),
             Some(("doc", word)) => {
                 let name = if entity.default_version.is_empty() { "i" } else { "v1" };

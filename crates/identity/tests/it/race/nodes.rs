@@ -23,9 +23,6 @@ use super::{
 };
 use crate::{doubt_model, history::BEGIN_SECS, parse::Call};
 
-/// Most operations of a history: they have at most a few hundred orders.
-const OPERATIONS_MAX: usize = 8;
-
 /// In a plan's setup, precedes an earlier feature level and the nodes that are still at it.
 pub(crate) const LAGGING: &str = "Level";
 
@@ -189,7 +186,7 @@ impl World {
                 Step::Call(at, call) if is_decision(call) => {
                     previews.extend(self.decide(&mut nodes[*at], call, moment))
                 }
-                Step::Call(..) if operations.len() == OPERATIONS_MAX => {}
+                Step::Call(..) if operations.len() == self.operations_max => {}
                 Step::Call(at, call) => {
                     let node = &mut nodes[*at];
                     let logged = node.log.len();

@@ -310,6 +310,20 @@ fn expand(word: &str) -> String {
             "Principal":{{"Federated":["arn:aws:iam::{ACCOUNT}:oidc-provider/{provider}",
             "arn:aws:iam::{ACCOUNT}:saml-provider/{provider}"]}}}}}}"#
         ),
+        Some(("subjects", pattern)) => format!(
+            r#"{{"Version":"2012-10-17","Statement":{{"Effect":"Allow",
+            "Action":"sts:AssumeRoleWithWebIdentity",
+            "Principal":{{"Federated":"arn:aws:iam::{ACCOUNT}:oidc-provider/idp"}},
+            "Condition":{{"StringLike":{{"idp:sub":"{pattern}"}}}}}}}}"#
+        ),
+        Some(("trustsall", users)) => {
+            let arns = users.split('+').map(|user| format!("arn:aws:iam::{ACCOUNT}:user/{user}"));
+            format!(
+                r#"{{"Version":"2012-10-17","Statement":{{"Effect":"Allow",
+                "Action":"sts:AssumeRole","Principal":{{"AWS":{:?}}}}}}}"#,
+                Vec::from_iter(arns)
+            )
+        }
         Some(("trusts", user)) => format!("trust:arn:aws:iam::{ACCOUNT}:user/{user}"),
         _ => crate::generated::grammar::spell(word),
     }

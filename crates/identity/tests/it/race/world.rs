@@ -151,6 +151,8 @@ pub(crate) struct World {
     pub(super) machines: Vec<Caller>,
     /// What the SAML provider `idp` says of somebody, signed with its first key.
     pub(super) assertion: VerifiedAssertion,
+    /// A history ends after so many operations. Eight have at most a few hundred orders.
+    pub(super) operations_max: usize,
     /// By owner: passwords as calls bring them, and with their hashes.
     hashed: RefCell<BTreeMap<UniqueId, Vec<(Password, Password)>>>,
 }
@@ -180,6 +182,7 @@ impl World {
                 key: Vec::new(),
                 encrypted: false,
             },
+            operations_max: 8,
             hashed: RefCell::default(),
         };
         let (mut base, mut names) = (Identity::default(), Names::new());
