@@ -25,6 +25,7 @@ use crate::{
     call::{reliance, rules::Demands},
     credentials::creator,
     directory,
+    facts::keys,
     merge::{
         missed::{self, removal::Removal},
         tracing,
@@ -52,6 +53,7 @@ impl Command {
 /// Each [`Error`].
 pub fn execute(identity: &dyn Merged, ctx: &Ctx<'_>, command: &Command) -> Result<Outcome, Error> {
     let (rules, is_nested) = (command.rules(), identity.has_footprint());
+    let mut repeated = Vec::new();
     let mut outcome =
         tracing::follow(identity, (ctx, rules, || command.is_removal()), |identity| {
             let mut outcome = command.run(identity, ctx)?;
@@ -59,7 +61,10 @@ pub fn execute(identity: &dyn Merged, ctx: &Ctx<'_>, command: &Command) -> Resul
                 if !is_nested {
                     missed::check_rename(identity, rules, writes)?;
                     repeated_grant::check(identity, command, writes)?;
-                    missed::reach_namesakes(identity, ctx, (rules, || removal_of(command)), writes);
+                    repeated = missed::reach_namesakes(identity, ctx, (rules, removal_of(command)));
+                    repeated
+                        .retain(|it| writes.binary_search_by(|own| own.key.cmp(&it.key)).is_err());
+                    keys::add(writes, repeated.clone());
                 }
                 let action = ["iam:", command.action()].concat();
                 let actions = [Some(action.as_str()), second_action(command, writes)];
@@ -71,9 +76,9 @@ pub fn execute(identity: &dyn Merged, ctx: &Ctx<'_>, command: &Command) -> Resul
     if let Outcome::Write { writes, reply: _ } = &mut outcome {
         creator::record(identity, ctx, writes);
         directory::released::record(identity, ctx.now, writes);
-        missed::follow(identity, rules, writes);
+        missed::follow(identity, (rules, ctx.now), writes);
         if !is_nested {
-            record::add((identity, ctx), rules, Vec::new(), writes);
+            record::add((identity, ctx), rules, (Vec::new(), &repeated), writes);
         }
     }
     Ok(outcome)
@@ -81,7 +86,10 @@ pub fn execute(identity: &dyn Merged, ctx: &Ctx<'_>, command: &Command) -> Resul
 
 /// Returns the items that a command takes away, also if that is only a part of its work.
 fn removal_of(command: &Command) -> Option<Removal> {
-    if let Command::Provision(it) = command { in_provision(it) } else { command.removal() }
+    if let Command::Provision(it) = command {
+        return in_provision(it);
+    }
+    command.removal().or_else(|| command.replaced())
 }
 
 /// Returns the action that a command demands besides its own.

@@ -248,8 +248,11 @@ def test_no_other_part_of_a_request_blocks_a_deactivation(scim):
     assert scim.send("GET", path)["active"] is False
 
 
+HIRE = "AIDA" + "A" * 17
+
+
 @pytest.mark.expects_alarm(REFUSED_REVOCATION)
-def test_a_refused_removal_names_the_user_at_fault_and_raises_an_alarm(cluster, scim, iam):
+def test_a_refused_request_removes_its_leavers_or_raises_an_alarm(cluster, scim, iam):
     joiner, leaver = scim.user("joiner"), scim.user("mover")
     for number in range(GROUPS_PER_USER):
         scim.group(f"busy{number}", joiner)
@@ -264,12 +267,19 @@ def test_a_refused_removal_names_the_user_at_fault_and_raises_an_alarm(cluster, 
     assert f"GroupsPerUser: {GROUPS_PER_USER}" in detail and f"`joiner` ({joiner})" in detail
     scim.patch(group, ("replace", "members", values(joiner, leaver)), status=400)
     assert alarms() == before
-    scim.patch(group, join, leave, status=400)
-    scim.send("PUT", group, {"displayName": "last", "members": values(joiner)}, 400)
+    for refuse in (
+        lambda: scim.patch(group, join, leave, status=400),
+        lambda: scim.send("PUT", group, {"displayName": "last", "members": values(joiner)}, 400),
+        # The hire has not reached this node.
+        lambda: scim.send("PUT", group, {"displayName": "last", "members": values(HIRE)}, 400),
+    ):
+        assert "removed anyway" in refuse()["detail"] and members(iam, "last") == set()
+        scim.patch(group, ("add", "members", values(leaver)), status=204)
+    scim.send("PUT", group, {"displayName": "last", "members": values("no id")}, 400)
     reader = Scim(cluster, create_api_key(cluster, "reader", ["iam:Get*"]))
     reader.patch(f"Users/{leaver}", ("replace", "active", False), status=403)
     reader.send("DELETE", f"Users/{leaver}", status=403)
-    assert alarms() == before + 4
+    assert alarms() == before + 3
     assert re.search(f"{REFUSED_REVOCATION}.*{leaver}", cluster.output())
     assert members(iam, "last") == {leaver}
 

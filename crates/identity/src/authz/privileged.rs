@@ -12,7 +12,7 @@ pub(crate) mod derived;
 
 use std::{collections::BTreeSet, fmt, sync::LazyLock};
 
-use model::{AccountId, UniqueId, UniqueIdKind, fold};
+use model::{AccountId, Entropy, UniqueId, UniqueIdKind, fold};
 use policy::{
     Context, ContextValue, Document, Effect, Layers, Principal, Privilege, Statement,
     analysis::matcher,
@@ -216,7 +216,14 @@ fn rely_on(identity: &dyn Reader, entity @ Entity { account, id }: Entity, seen:
     let reached = identity.doubts().reach(identity.state(), entity).into_iter();
     let gains =
         reached.chain([id, UniqueId::root(account)]).filter_map(|id| Marker::Gains(id).id());
-    identity.depend_on(Marker::NewRoles(account).id().filter(|_| seen.contains('\n')));
+    // Only the kind of this id matters.
+    let role = UniqueId::generate(UniqueIdKind::Role, &Entropy::new([0; 32]), "any");
+    for pattern in seen.lines().skip(1) {
+        let name =
+            pattern.rsplit_once('/').filter(|(_, name)| !name.contains(['*', '?', '$', '\\']));
+        let marker = name.map(|(_, name)| Marker::Name(account, role, name));
+        identity.depend_on(marker.unwrap_or(Marker::NewRoles(account)).id());
+    }
     let is_known = identity.feature_level() >= CONTROL_LEVEL;
     let probe = if is_known { Probe::Control } else { Probe::Commands };
     note_unprivileged(identity, entity, (probe, seen), gains);

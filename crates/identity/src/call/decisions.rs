@@ -5,7 +5,11 @@
 use std::collections::BTreeSet;
 
 use model::{Credential, UniqueId, UniqueIdKind};
-use policy::{ContextValue, Request, Source, keys_read};
+use policy::{ContextValue, Document, Request, Source, TrustGrant, Verdict, keys_read};
+use wire::v1::{
+    self,
+    authorization_record::{self as message, Answer, Trust},
+};
 
 use crate::{
     Caller, Reader,
@@ -120,28 +124,76 @@ pub(crate) fn note_described(identity: &dyn Reader, entity: Entity) {
     identity.with_footprint(|footprint| footprint.described.push(entity));
 }
 
-/// Notes that a role's trust policy decided an action. `caller` is `None` for an unsigned request.
+/// Notes that a role's trust policy decided a request. `caller` is `None` for an unsigned one.
+/// `asker` returns the caller's part of the record, with the strongest answer that it may need.
 pub(crate) fn note_trust(
     identity: &dyn Reader,
-    role: Entity,
-    caller: Option<Entity>,
-    action: &str,
+    (role, caller): (Entity, Option<Entity>),
+    (Request { action, resource, context }, decision): (&Request<'_>, &policy::Decision),
+    asker: impl FnOnce() -> Trust,
 ) {
     if !identity.has_footprint() {
         return;
     }
     let Entity { account, id } = role;
-    let versions = identity.document(&TRUST_POLICY, role, "").iter().flatten();
-    let keys = versions.flat_map(|stored| keys_read(&stored.document, action));
-    let user = caller.filter(|entity| entity.id.kind() == Some(UniqueIdKind::User));
-    let slots = keys
+    let versions = || identity.document(&TRUST_POLICY, role, "").iter().flatten();
+    let keys = || versions().flat_map(|stored| keys_read(&stored.document, action));
+    // A principal that is bound to an id does not read the caller's name.
+    let reads_arn = versions().any(|it| unbound(&it.document, &it.message).next().is_some());
+    let user = caller.filter(|it| reads_arn && it.id.kind() == Some(UniqueIdKind::User));
+    let slots = keys()
         .flat_map(|key| slots_of(key, caller, Some(role)))
         .chain(user.into_iter().flat_map(arn_slots))
         .chain([TRUST_POLICY.key(account, id), MAX_SESSION_DURATION.key(account, id)]);
+    let trust = identity.merges_by_name().then(|| {
+        let asker = asker();
+        let mut names = BTreeSet::from_iter(asker.keys.iter().map(|key| key.name.as_str()));
+        keys().for_each(|name| _ = names.insert(name));
+        let known = |name: &str| {
+            let values = match context.get_folded(name) {
+                Some(ContextValue::Unknown) => return None,
+                Some(ContextValue::Known(values)) => values.clone(),
+                None => Vec::new(),
+            };
+            Some(message::Key { name: name.to_owned(), common: 0, values })
+        };
+        let keys = names.into_iter().filter_map(known).collect();
+        let needs = asker.needs().min(answer(decision)).into();
+        let (action, resource) = ((*action).to_owned(), (*resource).to_owned());
+        Trust { role: id.to_string(), action, resource, keys, needs, ..asker }
+    });
     identity.with_footprint(|footprint| {
         footprint.pinned.extend(slots);
+        footprint.trusts.extend(trust.filter(|it| !footprint.trusts.contains(it)));
         footprint.is_trusted = true;
     });
+}
+
+/// Notes the duration of a session that a role's trust policy has just allowed.
+pub(crate) fn note_duration(identity: &dyn Reader, role: Entity, seconds: u32) {
+    identity.with_footprint(|footprint| {
+        let own = footprint.trusts.iter_mut().filter(|it| it.role == role.id.as_str());
+        own.filter(|it| it.seconds == 0).for_each(|it| it.seconds = seconds);
+    });
+}
+
+/// Returns the strength of a trust policy's decision.
+pub(crate) fn answer(decision: &policy::Decision) -> Answer {
+    match (decision.verdict, decision.grant) {
+        (Verdict::ExplicitDeny { .. }, _) => Answer::Denies,
+        (Verdict::ImplicitDeny { .. }, _) => Answer::Silent,
+        (Verdict::Allow, Some(TrustGrant::Direct)) => Answer::AllowsDirectly,
+        (Verdict::Allow, _) => Answer::Allows,
+    }
+}
+
+/// Returns the ARNs in a trust policy that stand for no unique id.
+pub(crate) fn unbound<'a>(
+    document: &'a Document,
+    stored: &'a v1::Document,
+) -> impl Iterator<Item = &'a str> {
+    let arns = document.principals().filter_map(policy::Principal::bindable_arn);
+    arns.filter(|arn| stored.bindings.iter().all(|it| it.arn != *arn))
 }
 
 /// Notes that the command issues a credential that ends with these grants.

@@ -12,7 +12,7 @@ use crate::{
         },
         tracing,
     },
-    state::index::call_kind::NOT_FOUND,
+    state::{field, index::call_kind::NOT_FOUND},
 };
 
 impl Command {
@@ -38,7 +38,9 @@ pub fn missed_removal(
     // INVARIANT: a command that names the owner authorizes its caller before it reports an absence.
     let removal = error.is_not_found().then(|| command.removal()).flatten();
     let repeated = || repeated(command).filter(|_| error.is_already_there());
-    let Some(removal) = removal.or_else(repeated) else { return Vec::new() };
+    let replaced = error.is_not_found().then(|| command.replaced()).flatten();
+    let only_repeats = replaced.is_some();
+    let Some(removal) = removal.or_else(repeated).or(replaced) else { return Vec::new() };
     let Removal { owner, parts, .. } = &removal;
     let outcome =
         tracing::follow(identity, (ctx, command.rules(), || command.is_removal()), |identity| {
@@ -46,11 +48,15 @@ pub fn missed_removal(
             let _refused = crate::execute(identity, ctx, command);
             let mut missed = Missed::new(identity, ctx, command.rules(), &removal);
             let found = missed.find(owner).ok_or_else(|| error.clone())?;
-            parts.iter().for_each(|part| missed.remove(&found, part));
+            parts.iter().filter(|_| !only_repeats).for_each(|part| missed.remove(&found, part));
             missed.remove_returning(&removal, found.entity);
+            missed.repeat_renames(&removal);
             let mut writes = missed.writes.finish();
             identity.with_footprint(|footprint| {
-                footprint.sent.extend(writes.iter().map(|it| it.key.clone()))
+                let sent = writes
+                    .iter()
+                    .filter(|it| !field::of(&it.key).holds_name() || it.value.is_none());
+                footprint.sent.extend(sent.map(|it| it.key.clone()))
             });
             reliance::tell(identity, ctx, &[&missed.action], &mut writes)?;
             Ok(Outcome::Write { writes, reply: Reply::Done })
@@ -58,11 +64,11 @@ pub fn missed_removal(
     match outcome {
         Ok(Outcome::Write { mut writes, reply: _ }) => {
             if !writes.is_empty() {
-                let missed = binned::parts(identity, ctx.caller.account, owner, parts);
+                let missed = binned::parts(identity, ctx.caller, owner, parts);
                 crate::recycle_bin::record::add(
                     (identity, ctx),
                     command.rules(),
-                    missed,
+                    (missed, &[]),
                     &mut writes,
                 );
             }

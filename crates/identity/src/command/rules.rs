@@ -49,6 +49,8 @@ pub(crate) enum Removing<P> {
     NoRemoval,
     /// The function returns `None` for parameters that remove nothing.
     Removes(fn(&P) -> Option<Removal>),
+    /// It replaces a secret. If a doubted call deleted that, the old secret must not return.
+    Replaces(fn(&P) -> Option<Removal>),
 }
 
 /// The command's part in the search for escalations, or the reason why it has none.
@@ -222,8 +224,17 @@ macro_rules! commands {
             pub(crate) fn removal(&self) -> Option<Removal> {
                 match self {$(
                     Self::$name(it) => match row::$name::READERS.3 {
-                        NoRemoval => None,
+                        NoRemoval | Replaces(_) => None,
                         Removes(read) => read(it),
+                    },
+                )*}
+            }
+
+            pub(crate) fn replaced(&self) -> Option<Removal> {
+                match self {$(
+                    Self::$name(it) => match row::$name::READERS.3 {
+                        NoRemoval | Removes(_) => None,
+                        Replaces(read) => read(it),
                     },
                 )*}
             }

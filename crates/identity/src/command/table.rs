@@ -207,8 +207,8 @@ commands! {
         Move;
     UpdateLoginProfile(login_profile::UpdateLoginProfile) => login_profile::update,
         Iam, TakesOver, [KnowsSecret, Guarded, Lasts], Changes, MayCopy, Final,
-        NewPassword(|it| (Some(&it.user), it.password.as_mut())), NoLink, NoPreview, NoRemoval,
-        Move;
+        NewPassword(|it| (Some(&it.user), it.password.as_mut())), NoLink, NoPreview,
+        Replaces(|it| it.password.as_ref().and_then(|_| password(&it.user))), Move;
     DeleteLoginProfile(login_profile::OneLoginProfile) => login_profile::delete,
         Iam, Prepares, [Guarded], Revokes, MayCopy, Final, NoSecret, NoLink, NoPreview,
         Removes(|it| slot(user_or_caller(it.user.as_ref()), &LOGIN_PROFILE, "")), Move;
@@ -265,7 +265,7 @@ commands! {
     ResetServiceSpecificCredential(service_credential::OneServiceCredential)
         => service_credential::reset,
         IamAndAccessKey, TakesOver, [KnowsSecret, Lasts], Changes, MayCopy, Final, NoSecret, NoLink,
-        NoPreview, NoRemoval, Move;
+        NoPreview, Replaces(|it| credential(it.user.as_ref(), &SERVICE_CREDENTIAL, &it.id)), Move;
     DeleteServiceSpecificCredential(service_credential::OneServiceCredential)
         => service_credential::delete,
         Iam, NoPower, [], Revokes, MayCopy, Final, NoSecret, NoLink, NoPreview,
@@ -478,7 +478,8 @@ commands! {
         Iam, NoPower, [], Revokes, MayCopy, DeletionWithParts, NoSecret, NoLink, NoPreview,
         Removes(|it| linked_role(&it.name)), OnlyServices;
     ImportEntity(Box<crate::import::ImportEntity>) => crate::import::import,
-        Others, NoPower, [], Changes, MayCopy, Final, NoSecret, NoLink, NoPreview, NoRemoval, Move;
+        Others, NoPower, [], Changes, MayCopy, Final, NoSecret, NoLink, NoPreview,
+        Replaces(|it| imported(it)), Move;
     NoteServiceUses(service_access::NoteServiceUses) => service_access::note,
         Others, NoPower, [], Changes, MayCopy, Final, NoSecret, NoLink, NoPreview, NoRemoval,
         OnlyNodes;
@@ -526,8 +527,8 @@ commands! {
         Others, NoPower, [], Changes, MayCopy, Final, NoSecret, NoLink, NoPreview, NoRemoval,
         OnlyNodes;
     CreateSignInLink(console::link::CreateSignInLink) => sign_in_link::create,
-        Others, NoPower, [], Changes, MayCopy, Final, NoSecret, NoLink, NoPreview, NoRemoval,
-        SameAsMoves;
+        Others, NoPower, [], Changes, MayCopy, Final, NoSecret, NoLink, NoPreview,
+        Replaces(|it| password(&it.user)), SameAsMoves;
     UseSignInLink(console::link::UseSignInLink) => console::link::set_password,
         Others, NoPower, [], Changes, MayCopy, Final, NoSecret, NoLink, NoPreview, NoRemoval,
         UsesCredential;

@@ -70,12 +70,22 @@ pub(crate) fn has_key_at_end(identity: &dyn Reader, user: Entity, key: &UserKey)
 pub(crate) fn keys_of(identity: &dyn Reader, user: Entity) -> Vec<UserKey> {
     let own = identity.read(&NAME, user);
     let names = own.may().map(|it| it.text.clone()).chain(Identifier::Name.texts(identity, user));
-    let ids = Identifier::ExternalId.texts(identity, user).into_iter().filter(|it| !it.is_empty());
+    let ids = external_ids(identity, user).into_iter();
     names
         .filter(|it| !it.is_empty())
         .map(UserKey::Name)
         .chain(ids.map(UserKey::ExternalId))
         .collect()
+}
+
+/// Returns the ids that a directory may have given a user or group.
+pub(crate) fn external_ids(identity: &dyn Reader, entity: Entity) -> Vec<String> {
+    if !matches!(entity.id.kind(), Some(UniqueIdKind::User | UniqueIdKind::Group)) {
+        return Vec::new();
+    }
+    let mut ids = Identifier::ExternalId.texts(identity, entity);
+    ids.retain(|it| !it.is_empty());
+    ids
 }
 
 /// Returns the users that may have this key.

@@ -13,6 +13,7 @@ pub(crate) mod profile;
 mod read;
 pub(crate) mod released;
 
+pub(crate) use self::lookup::external_ids;
 pub use belongings::belongings;
 pub use lookup::{UserKey, arn_by_name, find_user, user_arn};
 pub(crate) use lookup::{has_key_at_end, indexed, keys_of, may_name_user};

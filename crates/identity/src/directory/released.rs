@@ -1,8 +1,8 @@
 //! Remembers the names and external ids that users gave up, so that their tokens pass neither to
 //! the next holder nor to a fallback role.
 //!
-//! **Invariants.** A mark holds a hash of the name. Only an account with an OpenID Connect provider
-//! has marks, because no other can have a valid token.
+//! **Invariants.** A mark holds a hash of the name. An account without an OpenID Connect provider
+//! has marks too, because another node may be creating its first one.
 
 use std::collections::BTreeSet;
 
@@ -25,7 +25,6 @@ pub(crate) fn record(identity: &dyn Reader, now: Timestamp, writes: &mut Vec<Wri
     let releases = |Write { key, value }: &Write| {
         field::of(key).releases_name().then_some(())?;
         let KeyRef { account, id, .. } = KeyRef::from_bytes(key).ok()?;
-        identity.index().heads(account, UniqueIdKind::OidcProvider).next()?;
         let (user, sides) = (Entity { account, id }, identity.state().get(key));
         let is_same = !sides.is_empty() && sides.iter().all(|side| side.value == *value);
         (id.kind() == Some(UniqueIdKind::User) && !is_same && identity.may_exist(user))

@@ -129,13 +129,14 @@ facts! {
     Releases(value: &'a str) = "releases";
     /// Doubts each concurrent call that follows a value. From feature level 4.
     Overrules(value: &'a str) = "overrules";
-    /// Did not find the item with this hash, and would have removed it. From feature level 4.
+    /// Would have removed any item with this hash that it did not find. From feature level 4. If an
+    /// id follows the hash, it found that entity. From level 6.
     Misses(item: &'a str) = "misses";
     /// Missed a group whose members it replaces, and lists this one.
     Spares(member: UniqueId) = "spares";
-    /// Changes only a grant of the entity, which an import leaves as it is.
+    /// Changes only a grant of the entity, or puts it on hold. An import leaves both as they are.
     Timed = "timed";
-    /// Gives the group the members with this hash. Equal lists do not doubt each other.
+    /// Gives the entity the members or parts with this hash. Equal lists do not doubt each other.
     Lists(members: &'a str) = "lists";
     /// Removes an obstacle to the entity's deletion.
     Clears = "clears";

@@ -10,7 +10,7 @@ use std::{
 use crdt::Name;
 use model::{Key, UniqueId};
 use twox_hash::XxHash3_128;
-use wire::v1::SessionClaims;
+use wire::v1::{SessionClaims, authorization_record::Trust};
 
 use super::record::Decision;
 use crate::state::entity::Entity;
@@ -46,6 +46,8 @@ pub(crate) struct Footprint {
     /// The markers of their gains. With a record, it depends on them only for trust and names.
     pub(crate) gains: BTreeSet<UniqueId>,
     pub(crate) pinned: BTreeSet<Box<[u8]>>,
+    /// The decisions of the pinned trust policies.
+    pub(crate) trusts: Vec<Trust>,
     pub(crate) excluded: BTreeSet<UniqueId>,
     /// True if only a recheck can show that its record allows it.
     pub(crate) needs_recheck: bool,

@@ -157,6 +157,24 @@ pub(crate) fn is_missed(marker: UniqueId) -> bool {
     letter(marker) == MISSED
 }
 
+/// Returns true if each change that may take the marker refuses each call that depends on it. The
+/// other markers stand for several fields, of which a call may have read none.
+pub(crate) fn is_exact(marker: UniqueId) -> bool {
+    use UniqueIdKind::{AccessKey, DelegationRequest, MfaDevice, OidcProvider, SamlProvider};
+    if let Some(kind) = marker.kind() {
+        return matches!(kind, AccessKey | MfaDevice | DelegationRequest);
+    }
+    match letter(marker) {
+        b'D' => !matches!(
+            relettered(ENTITY, marker).and_then(|id| id.kind()),
+            Some(OidcProvider | SamlProvider)
+        ),
+        // An API key's id has no kind.
+        ENTITY | ISSUE | PASSWORD | PROFILE_ROLE | b'E' | b'F' | b'L' | b'O' | b'U' | b'V' => true,
+        _ => false,
+    }
+}
+
 /// Maps a [`Marker::Password`] to its [`Marker::PasswordSessions`].
 pub(crate) fn sessions_of(marker: UniqueId) -> Option<UniqueId> {
     if letter(marker) == PASSWORD { Marker::PasswordSessions(marker).id() } else { None }

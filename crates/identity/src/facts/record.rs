@@ -40,6 +40,7 @@ pub(crate) struct Record {
     pub(crate) management: AccountId,
     pub(crate) issues: bool,
     pub(crate) excluded: Vec<UniqueId>,
+    pub(crate) trusts: Vec<message::Trust>,
 }
 
 /// One request that a principal's policies allowed.
@@ -79,6 +80,7 @@ impl Record {
             management: AccountId::from_number(message.management)?,
             issues: message.issues,
             excluded: ids(&message.excluded)?,
+            trusts: message.trusts,
         })
     }
 
@@ -93,6 +95,7 @@ impl Record {
             management: self.management.number(),
             issues: self.issues,
             excluded: texts(&self.excluded),
+            trusts: self.trusts,
         };
         let record = UNPADDED.encode(message.encode_to_vec());
         fact_key(account, marker::shard(message.at_ms / SHARD_MS), Fact::Authorized(&record))

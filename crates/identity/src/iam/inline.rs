@@ -5,9 +5,10 @@
 //!
 //! **Must not know:** what a document says.
 
+use model::KeyRef;
 use model::PolicyName;
 use policy::{Document, DocumentKind};
-use wire::v1;
+use wire::{Message as _, v1};
 
 use super::{boundary, service_linked_role::check_modifiable};
 use crate::{
@@ -16,6 +17,11 @@ use crate::{
     call::writes::Writes,
     state::{entity::Entity, field::INLINE_POLICY},
 };
+
+/// Denies everything to a user or role while an import updates it.
+pub(crate) const IMPORT_HOLD: &str = "WritImportHold";
+/// The same, while the console deletes a principal's parts.
+const HOLDS: [&str; 2] = [IMPORT_HOLD, "WritDeletionInProgress"];
 
 /// Creates or replaces an inline policy.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -61,14 +67,21 @@ fn missing<N: PolicyOwner>(name: &PolicyName) -> Error {
     Error::NoSuchEntity { noun: N::INLINE_NOUN, name: name.to_string() }
 }
 
-/// A policy as it is kept.
-pub(crate) fn message(ctx: &Ctx<'_>, name: &PolicyName, document: &str) -> v1::Document {
-    v1::Document {
-        text: document.to_owned(),
-        created_ms: ctx.now.ms(),
-        bindings: Vec::new(),
-        name: name.to_string(),
-    }
+/// Returns the stored form of a policy. It has no time, so that equal calls write equal values.
+pub(crate) fn message(identity: &dyn Reader, name: &PolicyName, document: &str) -> v1::Document {
+    let is_hold = identity.merges_by_name() && HOLDS.contains(&name.as_str());
+    let (text, name) = (document.to_owned(), name.to_string());
+    v1::Document { text, name, is_hold, ..Default::default() }
+}
+
+/// Returns true for the value of an inline policy that a command puts while it works.
+pub(crate) fn is_hold(key: &[u8], value: Option<&[u8]>) -> bool {
+    let is_named = |key: KeyRef<'_>| {
+        key.tag == INLINE_POLICY.tag()
+            && HOLDS.iter().any(|name| name.eq_ignore_ascii_case(key.qualifier))
+    };
+    KeyRef::from_bytes(key).is_ok_and(is_named)
+        && value.and_then(|it| v1::Document::decode(it).ok()).is_some_and(|it| it.is_hold)
 }
 
 pub(crate) fn put<N: PolicyOwner>(
@@ -92,7 +105,7 @@ pub(crate) fn put<N: PolicyOwner>(
         .sum();
     identity.allow(N::INLINE_QUOTA, others + parsed.chars())?;
     let mut writes = Writes::new(account);
-    writes.put_of(&INLINE_POLICY, entity.id, &fold, &message(ctx, name, document));
+    writes.put_of(&INLINE_POLICY, entity.id, &fold, &message(identity, name, document));
     writes.reassert_head(identity, entity.id);
     Ok(Outcome::written(writes, Reply::Done))
 }

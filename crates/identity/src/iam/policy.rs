@@ -235,13 +235,13 @@ fn show_customer(identity: &dyn Reader, entity: Entity) -> Policy {
     let default = identity.read(&DEFAULT_VERSION, entity);
     let default = default.shown().map_or_else(|| "v1".to_owned(), |text| text.text.clone());
     let versions = identity.read_all(&POLICY_VERSION, entity);
-    let newest = versions.iter().flat_map(|(_, read)| read.may().map(|d| d.created_ms)).max();
+    let newest = versions.iter().flat_map(|(_, read)| read.may().map(version_time)).max();
     Policy {
         id: face.id,
         name: face.typed_name(),
         path: face.typed_path(),
         created: face.created,
-        updated: newest.map_or(face.created, Timestamp::from_ms),
+        updated: newest.unwrap_or(face.created),
         default_version: VersionId(default),
         attachment_count: identity.index().sources(entity.account, entity.id).count(),
         boundary_count: identity.index().bounded(entity.account, entity.id).count(),
@@ -261,9 +261,9 @@ pub(crate) fn versions(identity: &dyn Reader, policy: PolicyRef) -> Vec<(String,
                 let shown = read.shown().cloned().unwrap_or_default();
                 let version = PolicyVersion {
                     id: VersionId(id.to_string()),
+                    created: version_time(&shown),
                     document: shown.text,
                     is_default: default.shown().is_some_and(|text| *text.text == *id),
-                    created: Timestamp::from_ms(shown.created_ms),
                 };
                 // AWS lists the newest first; the key orders by descending number.
                 let rank = u64::MAX - VersionId::number(&id).unwrap_or(0);
@@ -277,12 +277,18 @@ pub(crate) fn versions(identity: &dyn Reader, policy: PolicyRef) -> Vec<(String,
 fn document(identity: &dyn Reader, ctx: &Ctx<'_>, text: &str) -> Result<v1::Document, Error> {
     let parsed = Document::parse_managed(text)?;
     identity.allow(Quota::PolicySize, parsed.chars())?;
-    Ok(v1::Document {
-        text: text.to_owned(),
-        created_ms: ctx.now.ms(),
-        bindings: Vec::new(),
-        name: String::new(),
-    })
+    Ok(version_message(identity, ctx.now, text))
+}
+
+/// Returns the stored form of a new version.
+pub(crate) fn version_message(identity: &dyn Reader, now: Timestamp, text: &str) -> v1::Document {
+    let (created_ms, written_ms) =
+        if identity.merges_by_name() { (0, now.ms()) } else { (now.ms(), 0) };
+    v1::Document { text: text.to_owned(), created_ms, written_ms, ..Default::default() }
+}
+
+fn version_time(version: &v1::Document) -> Timestamp {
+    Timestamp::from_ms(version.created_ms.max(version.written_ms))
 }
 
 /// Authorizes a call on a policy: on each ARN that it may have, whatever the caller calls it, with

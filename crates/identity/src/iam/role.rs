@@ -214,7 +214,7 @@ pub(crate) fn max_session_duration(identity: &dyn Reader, role: Entity) -> MaxSe
 }
 
 /// Reads a trust policy and binds its principals, which must exist.
-fn trust(identity: &dyn Reader, ctx: &Ctx<'_>, text: &str) -> Result<v1::Document, Error> {
+fn trust(identity: &dyn Reader, text: &str) -> Result<v1::Document, Error> {
     let document = Document::parse(text, DocumentKind::Trust)?;
     identity.allow(Quota::TrustPolicySize, document.chars())?;
     crate::sts::web_identity::built_in::check_supported(&document)?;
@@ -233,12 +233,8 @@ fn trust(identity: &dyn Reader, ctx: &Ctx<'_>, text: &str) -> Result<v1::Documen
         return Err(Error::MalformedPolicyDocument { problem, position: None, detail });
     }
     let binding = |(arn, id): (String, UniqueId)| v1::Binding { arn, unique_id: id.to_string() };
-    Ok(v1::Document {
-        text: text.to_owned(),
-        created_ms: ctx.now.ms(),
-        bindings: bound.into_iter().map(binding).collect(),
-        name: String::new(),
-    })
+    let bindings = bound.into_iter().map(binding).collect();
+    Ok(v1::Document { text: text.to_owned(), bindings, ..Default::default() })
 }
 
 /// Refuses a new trust policy that admits every tenant of a shared issuer, as AWS does.
@@ -298,7 +294,7 @@ pub(crate) fn make(
     let arn = demand_new(identity, ctx, command, extra)?;
     check_path(path)?;
     tag::check(tags)?;
-    let trust = trust(identity, ctx, trust_policy)?;
+    let trust = trust(identity, trust_policy)?;
     check_tenant(trust_policy)?;
     identity.name_is_free(account, (kind, EntityType::Role), name.as_str(), None)?;
     identity.allow(Quota::RolesPerAccount, identity.count(account, kind) + 1)?;
@@ -400,7 +396,7 @@ pub(crate) fn update_trust_policy(
     UpdateAssumeRolePolicy { name, trust_policy }: &UpdateAssumeRolePolicy,
 ) -> Result<Outcome, Error> {
     demand_named(identity, ctx, "iam:UpdateAssumeRolePolicy", name, Vec::new())?;
-    let trust = trust(identity, ctx, trust_policy)?;
+    let trust = trust(identity, trust_policy)?;
     let role = identity.must_find(ctx.caller.account, name)?;
     check_modifiable(identity, role)?;
     // The resolution of a conflict saves a stored text again.

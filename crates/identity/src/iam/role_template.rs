@@ -212,7 +212,7 @@ fn make(
     for inline::Put { owner: _, name, document } in inline {
         demand(identity, ctx, "iam:PutRolePolicy", arn, &extra)?;
         chars += Document::parse(document, DocumentKind::Identity)?.chars();
-        let message = inline::message(ctx, name, document);
+        let message = inline::message(identity, name, document);
         writes.put_of(&INLINE_POLICY, made.id, &name.fold(), &message);
     }
     identity.allow(Quota::RoleInlineSize, chars)?;

@@ -219,7 +219,7 @@ fn issuers(metadata: &str) -> Vec<String> {
 fn show(identity: &dyn Reader, entity: Entity) -> SamlProvider {
     let face = identity.face(entity);
     let metadata = identity.read(&SAML_METADATA, entity);
-    let v1::SamlMetadata { text, expires_ms } = metadata.shown().cloned().unwrap_or_default();
+    let v1::SamlMetadata { text, expires_ms, .. } = metadata.shown().cloned().unwrap_or_default();
     SamlProvider {
         id: face.id,
         arn: face.arn,
@@ -285,12 +285,22 @@ fn put_key(
     Ok(ShownPrivateKey { id, added: ctx.now })
 }
 
-fn put_metadata(writes: &mut Writes, id: UniqueId, text: &str) -> Result<Timestamp, Error> {
+/// `before` is the document that the new one replaces.
+fn put_metadata(
+    writes: &mut Writes,
+    id: UniqueId,
+    (text, before): (&str, Option<&str>),
+) -> Result<Timestamp, Error> {
     Quota::SamlMetadataSize.allow(text.len())?;
-    let expires = saml_metadata::parse(text)?.expires;
-    let metadata = v1::SamlMetadata { text: text.to_owned(), expires_ms: expires.ms() };
-    writes.put(&SAML_METADATA, id, &metadata);
-    Ok(expires)
+    let new = saml_metadata::parse(text)?;
+    let only_adds = before.and_then(|it| saml_metadata::parse(it).ok()).is_some_and(|old| {
+        old.entity_id == new.entity_id
+            && old.expires <= new.expires
+            && old.signing.iter().all(|it| new.signing.contains(it))
+    });
+    let (text, expires_ms) = (text.to_owned(), new.expires.ms());
+    writes.put(&SAML_METADATA, id, &v1::SamlMetadata { text, expires_ms, only_adds });
+    Ok(new.expires)
 }
 
 pub(crate) fn create(
@@ -313,7 +323,7 @@ pub(crate) fn create(
     let id = UniqueId::generate(KIND, ctx.entropy, "saml-provider-id");
     let mut writes = Writes::new(account);
     entities::create(&mut writes, id, ctx.now, name.as_str(), "/");
-    let expires = put_metadata(&mut writes, id, metadata)?;
+    let expires = put_metadata(&mut writes, id, (metadata, None))?;
     tag::put(&mut writes, id, tags);
     if let Some(mode) = encryption {
         put_encryption(&mut writes, id, *mode);
@@ -376,7 +386,11 @@ pub(crate) fn update(
     let provider = arn.must_find(identity, ctx.caller.account)?;
     let mut writes = Writes::new(ctx.caller.account);
     if let Some(metadata) = metadata {
-        put_metadata(&mut writes, provider.id, metadata)?;
+        let before = identity.without_copying(|| identity.narrow(&SAML_METADATA, provider));
+        // A repeated document keeps its stored value.
+        let before = before.filter(|it| it.text != *metadata || it.only_adds);
+        let before = before.as_ref().map(|it| &*it.text).filter(|_| identity.merges_by_name());
+        put_metadata(&mut writes, provider.id, (metadata, before))?;
     }
     if let Some(mode) = encryption {
         put_encryption(&mut writes, provider.id, *mode);

@@ -222,7 +222,7 @@ pub(crate) fn create(
     let id = UniqueId::generate(kind, ctx.entropy, "role-id");
     let mut writes = Writes::new(account);
     entities::create(&mut writes, id, ctx.now, &name, &path);
-    let trust = v1::Document { text: stored, created_ms: ctx.now.ms(), ..Default::default() };
+    let trust = v1::Document { text: stored, ..Default::default() };
     writes.put(&TRUST_POLICY, id, &trust);
     if let Some(policy) = linked.policy.map(AwsPolicy::named).filter(|one| one.exists(identity)) {
         writes.put_of(&ATTACHMENT, id, policy.id().as_str(), &v1::Tenure::default());

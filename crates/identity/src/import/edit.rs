@@ -6,6 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use model::{Path, PolicyName, PolicyPath, UniqueId, UniqueIdKind};
+use twox_hash::XxHash3_128;
 use wire::{
     Message,
     v1::{self, ImportMode, ImportOutcome},
@@ -13,8 +14,8 @@ use wire::{
 
 use super::{
     Fault, Imported, Job, parse,
-    repeated::{permitted_removal, repeated},
-    result,
+    repeated::{permitted_removal, repeated, revoke_omitted},
+    result, undoing,
 };
 use crate::{
     EntityName, EntityType, Error, Quota, Read,
@@ -260,11 +261,23 @@ impl<'a> Edit<'a> {
             )));
         }
         if is_update {
+            if job.wanted.undoing.is_none() {
+                revoke_omitted(job, entity, &mut writes);
+            }
+            if job.identity.merges_by_name() {
+                let list = XxHash3_128::oneshot(&job.wanted.encode_to_vec());
+                writes.declare(entity.id, Fact::Lists(&format!("{list:032x}")));
+            }
             writes.declare(entity.id, Fact::Replaces);
             // The actions that the caller needed depend on the entity's stored parts.
             writes.declare(entity.id, Fact::Whole);
         }
         let mut writes = writes.finish();
+        if let Some(failure) =
+            job.identity.without_copying(|| undoing::refusal(job, entity, &writes))?
+        {
+            return Ok((Vec::new(), failure));
+        }
         let actions: Vec<&str> = actions.iter().map(String::as_str).collect();
         reliance::tell(job.identity, job.ctx, &actions, &mut writes)?;
         Ok((writes, result))

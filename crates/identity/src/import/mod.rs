@@ -13,6 +13,7 @@ mod owner;
 mod parts;
 mod repeated;
 mod trust;
+mod undoing;
 
 use std::{fmt::Display, str::FromStr};
 
@@ -113,13 +114,17 @@ pub(crate) fn new_id(kind: UniqueIdKind, ctx: &Ctx<'_>) -> UniqueId {
 fn run(job: Job<'_>) -> Result<Imported, Error> {
     // A result tells the caller whether the stored entity matches.
     demand(job.identity, job.ctx, "iam:GetAccountAuthorizationDetails", "*", &Vec::new())?;
-    match by_type(job) {
-        Ok(imported) => Ok(imported),
-        Err(Fault::Iam(error)) => Err(error),
+    let (writes, mut result) = match by_type(job) {
+        Ok(imported) => imported,
+        Err(Fault::Iam(error)) => return Err(error),
         Err(Fault::Rejected(reason)) => {
-            Ok((Vec::new(), v1::ImportResult { reason, ..result(ImportOutcome::Failed) }))
+            (Vec::new(), v1::ImportResult { reason, ..result(ImportOutcome::Failed) })
         }
+    };
+    if job.wanted.undoing.is_some() {
+        result.position = undoing::position(job.identity);
     }
+    Ok((writes, result))
 }
 
 fn by_type(job: Job<'_>) -> Result<Imported, Fault> {

@@ -38,8 +38,6 @@ use crate::{
     },
 };
 
-/// The name of the inline policy that denies everything during an update.
-const HOLD_POLICY: &str = "WritImportHold";
 const LINKED: &str = crate::iam::service_linked_role::POLICIES;
 /// Starts the name of every service-linked role.
 const LINKED_NAME: &str = "AWSServiceRoleFor";
@@ -67,11 +65,14 @@ pub(super) fn hold<N: PolicyOwner>(job: Job<'_>, name: &str) -> Result<Imported,
     let [put, delete] = ["Put", "Delete"].map(|verb| format!("iam:{verb}{}Policy", N::WORD));
     demand_entity(identity, ctx, &put, entity, keys.clone())?;
     demand_entity(identity, ctx, &delete, entity, keys)?;
-    let policy: PolicyName = parse("name", HOLD_POLICY)?;
-    let document = inline::message(ctx, &policy, deny_all(DocumentKind::Identity).text());
+    let policy: PolicyName = parse("name", inline::IMPORT_HOLD)?;
+    let document = inline::message(identity, &policy, deny_all(DocumentKind::Identity).text());
     let mut writes = Writes::new(account);
     writes.put_of(&INLINE_POLICY, entity.id, &policy.fold(), &document);
     writes.reassert_head(identity, entity.id);
+    if document.is_hold {
+        writes.declare(entity.id, Fact::Timed);
+    }
     let mut writes = writes.finish();
     reliance::tell(identity, ctx, &[&put], &mut writes)?;
     Ok((writes, result(ImportOutcome::Updated)))
@@ -244,11 +245,14 @@ impl Edit<'_> {
     fn inline_policies<N: PolicyOwner>(&mut self, keys: &Extra) -> Result<(), Fault> {
         let (mut documents, mut size) = (BTreeMap::new(), 0);
         for v1::NamedText { name, text } in &self.job.wanted.documents {
-            let fold = parse::<PolicyName>("policy name", name)?.fold();
-            let (document, chars) = self.job.document(&format!("inline policy `{name}`"), text)?;
+            let parsed = parse::<PolicyName>("policy name", name)?;
+            let (_, chars) = self.job.document(&format!("inline policy `{name}`"), text)?;
             size += chars;
             self.job.identity.allow(N::INLINE_QUOTA, size)?;
-            if documents.insert(fold, v1::Document { name: name.clone(), ..document }).is_some() {
+            if documents
+                .insert(parsed.fold(), inline::message(self.job.identity, &parsed, text))
+                .is_some()
+            {
                 return Err(Fault::Rejected(format!("it has two inline policies `{name}`")));
             }
         }

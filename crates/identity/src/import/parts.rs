@@ -38,8 +38,7 @@ impl<'a> Job<'a> {
     pub(super) fn document(self, label: &str, text: &str) -> Result<(v1::Document, usize), Fault> {
         let parsed = Document::parse(text, DocumentKind::Identity);
         let chars = parsed.map_err(|error| malformed(label, &error))?.chars();
-        let (text, created_ms) = (text.to_owned(), self.ctx.now.ms());
-        Ok((v1::Document { text, created_ms, ..Default::default() }, chars))
+        Ok((crate::iam::policy::version_message(self.identity, self.ctx.now, text), chars))
     }
 }
 

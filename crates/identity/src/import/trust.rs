@@ -21,7 +21,7 @@ use crate::{
 
 impl Edit<'_> {
     pub(super) fn trust(&mut self, path: &str) -> Result<(), Fault> {
-        let Job { identity, ctx, wanted, .. } = self.job;
+        let Job { identity, wanted, .. } = self.job;
         let text = wanted.trust_policy.clone();
         let document = Document::parse(&text, DocumentKind::Trust)
             .map_err(|error| malformed("the trust policy", &error))?;
@@ -52,7 +52,7 @@ impl Edit<'_> {
         if !self.is_new {
             self.demand("iam:UpdateAssumeRolePolicy", Extra::new())?;
         }
-        let trust = v1::Document { text, created_ms: ctx.now.ms(), bindings, name: String::new() };
+        let trust = v1::Document { text, bindings, ..Default::default() };
         put_trust(&mut self.writes, self.entity.id, &trust);
         Ok(())
     }

@@ -9,8 +9,8 @@ use wire::transaction::Meta;
 use super::view::{Bookkeeping, Borrowed};
 use crate::{
     reader::{Doubted, Reader},
-    recycle_bin::twins,
-    state::entity::Entity,
+    recycle_bin::{entries::Bin, twins},
+    state::{entity::Entity, field::NAME},
 };
 
 impl Doubted for Bookkeeping {
@@ -28,6 +28,13 @@ impl Doubted for Bookkeeping {
 
     fn has_missed_removal(&self, key: &[u8]) -> bool {
         self.doubts.has_missed_removal(key)
+    }
+
+    fn is_removed_by_name(&self, identity: &dyn Reader, entity: Entity) -> bool {
+        let (key, merged) = (NAME.key_array(entity), &Borrowed(identity.parts(), self));
+        self.doubts.view(&key).is_some()
+            && (self.doubts.has_missed_removal(&key)
+                || !Bin::new(merged, entity.account).against_rename(entity.id).is_empty())
     }
 
     fn is_stable(&self, dot: &Dot) -> bool {

@@ -41,6 +41,7 @@ mod rests;
 mod rival;
 mod spared;
 pub(crate) mod standing;
+mod trust;
 mod views;
 mod watch;
 mod when;
@@ -121,6 +122,8 @@ pub(crate) struct Doubts {
     binned: binned::BinnedDoubts,
     /// The stable, doubted transactions whose callers no concurrent call revoked.
     authorized: BTreeSet<Name>,
+    /// Those whose callers a concurrent call certainly revoked.
+    revoked: BTreeSet<Name>,
     newly: newly::NewlyDoubted,
 }
 

@@ -1,21 +1,40 @@
-//! Reads a slot as if its secret had never been re-encrypted.
+//! Reads a slot without the differences that no caller made: a re-encryption of its secret, or the
+//! time of a policy's version.
 //!
 //! **Invariants.** A re-encryption stands for the value that it replaced, so a concurrent write
 //! replaces it too. Two encryptions of one secret are equal values.
 
 use crdt::{Sibling, Siblings, Value};
-use wire::transaction::Meta;
+use model::Key;
+use wire::{Message as _, transaction::Meta, v1};
 
-use crate::credentials::reencrypt::{holds_secret, is_reencryption, without_ciphertext};
+use crate::{
+    credentials::reencrypt::{holds_secret, is_reencryption, without_ciphertext},
+    state::field::POLICY_VERSION,
+};
 
-/// Returns a form of the value that is equal for all encryptions of its secret.
+/// Returns a form of the value that is equal for all encryptions of its secret, and for all times.
 pub fn comparable(key: &[u8], value: Option<&Value>) -> Option<Value> {
-    value.map(|value| without_ciphertext(key, value).map_or_else(|| value.clone(), Value::from))
+    let timeless = |value: &[u8]| {
+        let version = is_version(key).then(|| v1::Document::decode(value).ok())??;
+        (version.written_ms > 0).then(|| v1::Document { written_ms: 0, ..version }.encode_to_vec())
+    };
+    let plain = |value: &Value| without_ciphertext(key, value).or_else(|| timeless(value));
+    value.map(|value| plain(value).map_or_else(|| value.clone(), Value::from))
 }
 
-/// Returns true if two values of a slot differ at most in their encryption.
+/// Returns true if two values of a slot are equal once they are [comparable].
 pub(super) fn is_same(key: &[u8], one: Option<&Value>, other: Option<&Value>) -> bool {
-    one == other || holds_secret(key) && comparable(key, one) == comparable(key, other)
+    one == other || can_differ(key) && comparable(key, one) == comparable(key, other)
+}
+
+/// Returns true if equal values of a slot can have different bytes.
+pub(super) fn can_differ(key: &[u8]) -> bool {
+    is_version(key) || holds_secret(key)
+}
+
+fn is_version(key: &[u8]) -> bool {
+    Key::tag_of(key) == Some(POLICY_VERSION.tag())
 }
 
 /// Returns the siblings to read in place of `siblings`, or `None` if they are the same.
@@ -24,7 +43,7 @@ pub(super) fn view(
     siblings: &[Sibling<Meta>],
     is_doubted: impl Fn(&Sibling<Meta>) -> bool,
 ) -> Option<Siblings<Meta>> {
-    if siblings.len() < 2 || !holds_secret(key) {
+    if siblings.len() < 2 || !can_differ(key) {
         return None;
     }
     // A doubted write leaves the earlier value in place.

@@ -87,6 +87,7 @@ fn record(
         management: identity.organization().map_or(caller.account, |all| all.management()),
         issues: footprint.issues,
         excluded: footprint.excluded.iter().copied().collect(),
+        trusts: std::mem::take(&mut footprint.trusts),
     })
 }
 

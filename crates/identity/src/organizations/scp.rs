@@ -303,7 +303,7 @@ pub(crate) fn create(
     let Entity { account, id: place } = organization.entity();
     let mut writes = Writes::new(account);
     let (text, name) = (document.clone(), name.clone());
-    let made = v1::Document { text, created_ms: ctx.now.ms(), bindings: Vec::new(), name };
+    let made = v1::Document { text, name, ..Default::default() };
     writes.put_of(&GUARD_RAIL, place, &id, &made);
     writes.declare(place, Fact::NameFree(&made.name));
     writes.put_of(&DESCRIPTION, place, &id, &v1::Text { text: description.clone() });

@@ -224,7 +224,9 @@ impl Batch<'_> {
         if may_remove {
             // Neither a rejection nor an undelete may bring an omitted member back.
             remove.extend(returning::members(identity, call, group.id, members));
-            let deleted = former_members(identity, group, members).into_iter().flatten();
+            let deleted = former_members(identity, (group, self.ctx.caller.unique_id()), members)
+                .into_iter()
+                .flatten();
             remove.extend(deleted.take(DELETED_MEMBERS_MAX));
         }
         // A caller that may change no member could not have undone a concurrent change either.

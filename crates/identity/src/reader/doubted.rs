@@ -21,6 +21,8 @@ pub(crate) trait Doubted {
     fn doubter(&self, key: &[u8], dot: &Dot) -> Option<&Doubter<Meta>>;
     /// Returns true if a concurrent removal did not find the slot's item.
     fn has_missed_removal(&self, key: &[u8]) -> bool;
+    /// Returns true if a removal under one of a renamed entity's possible names did not find it.
+    fn is_removed_by_name(&self, identity: &dyn Reader, entity: Entity) -> bool;
 
     fn is_stable(&self, dot: &Dot) -> bool;
     /// Returns true once the merge keeps no record of the transaction's writes.

@@ -413,11 +413,11 @@ impl dyn Reader + '_ {
     }
 
     /// Returns true if a user or role can act, or a group or policy gives its `Allow`s. It must
-    /// exist and have no rival, and no removal under its new name may have missed it.
+    /// exist and have no rival, and no removal under one of its names may have missed it.
     pub(crate) fn can_act(&self, entity: Entity) -> bool {
         self.narrow(&HEAD, entity).is_some()
             && !self.has_rival(entity)
-            && !self.doubts().has_missed_removal(&NAME.key_array(entity))
+            && !self.doubts().is_removed_by_name(self, entity)
     }
 
     /// Whether an entity must exist, or must if nobody's right to make it is doubted: who takes its

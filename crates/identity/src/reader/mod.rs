@@ -77,6 +77,11 @@ impl dyn Reader + '_ {
         self.contents().feature_level.unwrap_or(FEATURE_LEVEL)
     }
 
+    /// Returns true if every node has the merge rules of [`crate::Features::BY_NAME`].
+    pub(crate) fn merges_by_name(&self) -> bool {
+        self.feature_level() >= crate::Features::BY_NAME
+    }
+
     /// Returns the node that makes transactions from this state.
     pub fn node(&self) -> Option<NodeId> {
         self.contents().node

@@ -23,11 +23,12 @@ use wire::{
 use crate::{
     Ctx, Merged,
     authz::effective::PolicyRef,
+    directory,
     iam::policy::aws::AwsPolicy,
     state::{
         entity::Entity,
-        field::BIN_ENTRY,
-        index::bin_topics::{Topic, by_name, is_deletion},
+        field::{BIN_ENTRY, NAME},
+        index::bin_topics::{Topic, by_external_id, by_name, is_deletion},
     },
 };
 
@@ -55,9 +56,11 @@ pub(crate) struct Bin<'a> {
 pub(crate) struct Entry {
     pub(super) id: UniqueId,
     pub(crate) dot: Dot,
+    /// The unique id of the caller's principal.
+    pub(crate) author: UniqueId,
     pub(crate) stored: v1::BinEntry,
     seen: VersionVector,
-    pub(super) is_doubted: bool,
+    pub(crate) is_doubted: bool,
 }
 
 /// The present state of an entity that a part names by a former id.
@@ -110,7 +113,8 @@ impl<'a> Bin<'a> {
             let stored = v1::BinEntry::decode(side.value.as_deref()?).ok()?;
             let seen = stored.seen.as_ref().map(decode_vector).unwrap_or_default();
             let is_doubted = identity.doubts().doubter(&key, &side.dot).is_some();
-            Some(Rc::new(Entry { id, dot: side.dot, stored, seen, is_doubted }))
+            let author = side.meta.call.author.principal;
+            Some(Rc::new(Entry { id, dot: side.dot, author, stored, seen, is_doubted }))
         };
         ids.filter_map(read).collect()
     }
@@ -158,6 +162,31 @@ impl<'a> Bin<'a> {
     pub(crate) fn addresses(self, id: UniqueId) -> BTreeSet<String> {
         let name = |id: UniqueId| Some(by_name(id.kind()?, &self.own_arn(id)?));
         self.lineage(id).flat_map(|id| name(id).into_iter().chain([id.to_string()])).collect()
+    }
+
+    /// Returns the addresses from before and after each undelete, and the external ids.
+    pub(crate) fn names(self, id: UniqueId) -> BTreeSet<String> {
+        let (ids, mut names) = (Vec::from_iter(self.ancestry(self.latest(id))), BTreeSet::new());
+        for id in ids.into_iter().chain([id]) {
+            let recorded = self.deletion(id).map(|it| it.stored.names.clone()).unwrap_or_default();
+            let recorded = recorded.into_iter().filter(|it| it.id == id.as_str());
+            let name = id.kind().zip(self.own_arn(id)).map(|(kind, arn)| by_name(kind, &arn));
+            names.extend(recorded.map(|it| it.name).chain(name).chain([id.to_string()]));
+            names.extend(self.present_names(id));
+        }
+        names
+    }
+
+    /// Returns the names and the external ids that an existing entity may have.
+    pub(super) fn present_names(self, id: UniqueId) -> Vec<String> {
+        let (identity, entity) = (self.identity, self.entity(id));
+        let Some(kind) = id.kind().filter(|_| identity.may_exist(entity)) else {
+            return Vec::new();
+        };
+        let names = identity.read(&NAME, entity);
+        let ids = directory::external_ids(identity, entity).into_iter();
+        let ids = ids.map(|id| by_external_id(kind, &id));
+        names.may().map(|it| by_name(kind, &it.text)).chain(ids).collect()
     }
 
     pub(crate) fn latest(self, id: UniqueId) -> UniqueId {
@@ -219,7 +248,10 @@ pub(crate) fn store(
         ..common.clone()
     };
     let others = pieces.map(|parts| v1::BinEntry { parts: parts.to_vec(), ..common.clone() });
-    let write = |(index, piece): (usize, v1::BinEntry)| {
+    let write = |(index, mut piece): (usize, v1::BinEntry)| {
+        let ends = piece.parts.iter().flat_map(|it| [&it.holder, &it.target]);
+        let ids = BTreeSet::from_iter(ends.chain([&piece.entity]));
+        piece.names = entry.names.iter().filter(|it| ids.contains(&it.id)).cloned().collect();
         let random = ctx.entropy.text(&format!("bin-{index}"), b"0123456789ABCDEF", 9);
         let id = format!("{ID_PREFIX}{time:0TIME_DIGITS$X}{random}").parse().ok()?;
         let deleted = piece.entity.parse::<UniqueId>().ok().filter(|_| is_deletion(piece.cause()));

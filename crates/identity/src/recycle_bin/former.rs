@@ -54,11 +54,12 @@ pub(crate) fn names_entity(
     })
 }
 
-/// Returns the unlisted users that an undelete could make permanent members of a group again.
+/// Returns the unlisted users that an undelete, or an undo of another author's calls, could make
+/// permanent members of a group again.
 /// Returns `None` for a group that the node has never had.
 pub(crate) fn former_members(
     identity: &dyn Merged,
-    group: Entity,
+    (group, author): (Entity, UniqueId),
     listed: &BTreeSet<UniqueId>,
 ) -> Option<Vec<UniqueId>> {
     let bin = Bin::new(identity, group.account);
@@ -73,18 +74,24 @@ pub(crate) fn former_members(
         let parts = entry.stored.parts.iter().filter(|part| part.target == id.as_str());
         for (user, part) in parts.filter_map(|it| Some((it.holder.parse::<UniqueId>().ok()?, it))) {
             if part.value.as_ref().is_some_and(Vec::is_empty) {
-                open.insert(user, *id);
-            } else if part.value.is_some()
-                || bin.deletion(user).is_none_or(|it| entry.follows(&it))
-                    && bin.deletion(*id).is_none_or(|it| entry.follows(&it))
+                open.insert(user, (*id, entry.author));
+                continue;
+            }
+            let deletions =
+                Vec::from_iter([user, *id].into_iter().filter_map(|it| bin.deletion(it)));
+            // An undo covers all calls of one author.
+            let is_repeated =
+                deletions.is_empty() && open.get(&user).is_some_and(|it| it.1 == entry.author);
+            if part.value.is_some() || !is_repeated && deletions.iter().all(|it| entry.follows(it))
             {
                 // It became a grant, has returned, or was revoked after the deletion.
                 open.remove(&user);
             }
         }
     }
-    open.retain(|user, former| {
-        [*user, *former].iter().any(|id| !identity.may_exist(bin.entity(*id)))
+    open.retain(|user, (former, remover)| {
+        (*remover != author
+            || [*user, *former].iter().any(|id| !identity.may_exist(bin.entity(*id))))
             && bin.lineage(*user).all(|id| !listed.contains(&id))
             && !identity.read_of(&MEMBERSHIP, bin.entity(*user), group.id.as_str()).is_possible()
     });

@@ -8,5 +8,6 @@ pub(crate) mod raced;
 pub(crate) mod record;
 pub(crate) mod restrictions;
 pub(crate) mod retention;
+pub(crate) mod revocations;
 pub(crate) mod twins;
 pub(crate) mod undecided;

@@ -7,12 +7,16 @@ use std::{collections::BTreeMap, rc::Rc};
 
 use crdt::{Dot, NodeId};
 use model::{Key, Timestamp, UniqueId};
+use policy::Effect;
 use wire::{
     Message,
     v1::{self, BinCause},
 };
 
-use super::entries::{Bin, Entry, any_member};
+use super::{
+    entries::{Bin, Entry},
+    revocations::{Removal, Revocations},
+};
 use crate::state::{
     field::{self, Field},
     index::bin_topics::Topic,
@@ -34,7 +38,7 @@ pub(crate) struct Part {
     pub(crate) lead_ms: u64,
 }
 
-struct Dismantling {
+pub(super) struct Dismantling {
     deletion: Rc<Entry>,
     additions: Vec<Dot>,
 }
@@ -78,7 +82,7 @@ impl Entry {
 
 impl Dismantling {
     /// A dismantling adds nothing. A part that went before another one came never applied with it.
-    fn includes(&self, removal: &Entry) -> bool {
+    pub(super) fn includes(&self, removal: &Entry) -> bool {
         removal.prepares(&self.deletion) && self.additions.iter().all(|dot| removal.has_seen(dot))
     }
 }
@@ -115,21 +119,16 @@ impl Part {
 impl Bin<'_> {
     /// Returns the parts that calls removed from an entity while it had this id.
     pub(crate) fn parts(self, holder: UniqueId) -> Vec<Part> {
-        let (own, removals) = (self.dismantling(holder), self.removals(self.addresses(holder)));
-        let mut by_field = BTreeMap::<_, Vec<_>>::new();
-        for removal @ (part, _) in &removals {
-            by_field.entry((part.tag, &part.qualifier)).or_default().push(removal);
-        }
-        let mut found = Vec::from_iter(&removals);
-        found.retain(|(part, _)| part.holder == holder.as_str() && part.value.is_some());
+        let (own, record) = (self.dismantling(holder), self.revocations(holder));
+        let mut found = Vec::from_iter(record.all());
+        found.retain(|Removal { part, .. }| part.holder == holder.as_str() && part.value.is_some());
         // The link to the original entity stands for one to its rejected copy.
-        found.retain(|(part, _)| !part.target.parse().is_ok_and(|id| self.is_rejected(id)));
+        found.retain(|it| !it.part.target.parse().is_ok_and(|id| self.is_rejected(id)));
         let is_seen = |entry| own.as_ref().is_some_and(|own| own.deletion.follows(entry));
-        found.sort_by_key(|(_, entry)| (is_seen(entry), entry.rank()));
-        let last: BTreeMap<_, _> = found.into_iter().map(|it| (slot(&it.0), it)).collect();
-        let judged = last.into_values().map(|(stored, removal)| {
-            let others = by_field.get(&(stored.tag, &stored.qualifier));
-            let (stored, removal) = (stored.clone(), Rc::clone(removal));
+        found.sort_by_key(|it| (is_seen(&it.entry), it.entry.rank()));
+        let last: BTreeMap<_, _> = found.into_iter().map(|it| (slot(&it.part), it)).collect();
+        let judged = last.into_values().map(|it| {
+            let (stored, removal) = (it.part.clone(), Rc::clone(&it.entry));
             let part = Part {
                 stored,
                 removal,
@@ -138,7 +137,7 @@ impl Bin<'_> {
                 is_needed: false,
                 lead_ms: 0,
             };
-            self.judge(part, own.as_ref(), others.map_or(&[], Vec::as_slice))
+            self.judge(part, own.as_ref(), &record)
         });
         let mut parts: Vec<_> = judged.collect();
         if own.is_some() {
@@ -161,13 +160,8 @@ impl Bin<'_> {
         removals
     }
 
-    /// Sets a part's fate. `others` has the holder's removals of the same field.
-    fn judge(
-        self,
-        mut part: Part,
-        own: Option<&Dismantling>,
-        others: &[&(v1::BinPart, Rc<Entry>)],
-    ) -> Part {
+    /// Sets a part's fate.
+    fn judge(self, mut part: Part, own: Option<&Dismantling>, record: &Revocations<'_>) -> Part {
         let of_target = part.target().and_then(|id| self.dismantling(id));
         let ends = own.into_iter().chain(&of_target).filter(|it| it.includes(&part.removal));
         let deletions: Vec<_> = ends.map(|it| &it.deletion).collect();
@@ -175,13 +169,16 @@ impl Bin<'_> {
             return part;
         };
         part.lead_ms = deleted_ms.saturating_sub(part.removal.stored.at_ms);
-        let link = part.target().filter(|_| field::rules(part.tag()).is_link());
-        let targets = link.map(|target| self.addresses(target));
-        let unnamed = self.removals(targets.iter().flatten().map(|group| any_member(group)));
         part.fate = if self.is_certain(&part) { Fate::Dismantled } else { Fate::Uncertain };
-        for (other, entry) in others.iter().copied().chain(&unnamed) {
-            let is_same = targets.as_ref().is_none_or(|targets| targets.contains(&other.target));
-            if !is_same || part.removal.follows(entry) {
+        let unseen = record.unseen((part.tag(), slot(&part.stored).1), &part.removal);
+        for Removal { part: other, entry, is_of_namesake } in &unseen {
+            // A namesake's loss of a restriction lifts none here.
+            let only_limits = || {
+                !part.is(&field::TAG)
+                    && self.restricts(&part)
+                    && !self.may_have(&part, Effect::Allow)
+            };
+            if *is_of_namesake && (!field::rules(part.tag()).is_bin_part() || only_limits()) {
                 continue;
             }
             // Clients repeat their calls, and two resources of Terraform can own one link.
@@ -191,7 +188,7 @@ impl Bin<'_> {
                         && (part.is(&field::NAME)
                             || deletions.iter().any(|it| entry.prepares(it))));
             if entry.stored.cause() == BinCause::Undelete {
-                part.has_returned |= !entry.is_doubted;
+                part.has_returned |= !entry.is_doubted && !is_of_namesake;
             } else if !is_repetition {
                 part.fate = Fate::RemovedAgain(Rc::clone(entry));
             }
@@ -200,7 +197,7 @@ impl Bin<'_> {
     }
 
     /// Returns the deletion of an entity, with the transactions that gave it its parts.
-    fn dismantling(self, id: UniqueId) -> Option<Dismantling> {
+    pub(super) fn dismantling(self, id: UniqueId) -> Option<Dismantling> {
         let deletion = self.deletion(id)?;
         let is_added = |tag| field::rules(tag).is_bin_part() || tag == field::TRUST_POLICY.tag();
         let mut parts = self.removals([id.to_string()]);

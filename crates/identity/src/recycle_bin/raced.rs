@@ -12,16 +12,15 @@ use model::{Key, UniqueId};
 use wire::{transaction::Meta, v1::BinCause};
 
 use super::{
-    entries::{Bin, Entry, any_member},
+    entries::{Bin, Entry},
     parts::slot,
     record::KINDS,
 };
 use crate::{
     Merged,
-    iam::user_status::BY_DIRECTORY,
     merge::{doubt::SlotWrite, revocations::access},
     state::{
-        field::{self, Access, NAME, USER_DISABLED},
+        field::{self, Access, USER_DISABLED},
         index::bin_topics::Topic,
     },
 };
@@ -60,33 +59,21 @@ impl<'a> DoubtedStep<'a> {
         if !row.is_bin_part() || !access::allows(identity, key, value) {
             return false;
         }
-        let link = key.field.qualifier.parse().ok().filter(|_| row.is_link());
-        let names = link.map_or_else(
-            || BTreeSet::from([key.field.qualifier.to_string()]),
-            |target| self.addresses(target),
-        );
-        let unnamed = names.iter().filter(|_| link.is_some()).map(|group| any_member(group));
-        let removals = self.bin.removals(self.addresses(self.holder).into_iter().chain(unnamed));
-        removals.iter().any(|(part, entry)| {
-            part.tag == u32::from(row.tag)
-                && names.contains(slot(part).1)
-                && self.races(entry)
-                && !entry.is_deletion()
-                && !(entry.is_doubted && access::limits(identity, key, value))
+        let record = self.bin.revocations(self.holder);
+        record.unseen((row.tag, &key.field.qualifier), &self.entry).iter().any(|it| {
+            self.races(&it.entry)
+                && !it.entry.is_deletion()
+                && !((it.entry.is_doubted || it.is_of_namesake)
+                    && access::limits(identity, key, value))
         })
     }
 
     /// Returns the qualifiers of the statuses for the calls that disabled or deleted the user.
     pub(crate) fn deactivations(&self) -> BTreeSet<Box<str>> {
-        let mut removals = self.bin.removals(self.addresses(self.holder));
-        removals.retain(|(part, entry)| part.tag == u32::from(NAME.tag()) && self.races(entry));
-        let by = |entry: &Entry| match entry.stored.cause() == BinCause::DirectoryUpdate {
-            true => BY_DIRECTORY.into(),
-            false => "".into(),
-        };
+        let calls = self.bin.revocations(self.holder).deactivations(&self.entry).into_iter();
+        let calls = calls.filter(|(it, _)| self.races(&it.entry)).map(|(_, by)| Box::from(by));
         let statuses = self.unseen_writes().filter(|key| key.field.tag == USER_DISABLED.tag());
-        let statuses = statuses.map(|key| Box::from(&*key.field.qualifier));
-        removals.iter().map(|(_, entry)| by(entry)).chain(statuses).collect()
+        calls.chain(statuses.map(|key| Box::from(&*key.field.qualifier))).collect()
     }
 
     /// Returns true if a call changed the deleted entity, and no decision has moved that change.
@@ -107,14 +94,8 @@ impl<'a> DoubtedStep<'a> {
         raced.filter(|(_, dot)| !self.entry.has_seen(dot)).map(|(key, _)| key)
     }
 
-    fn races(&self, other: &Entry) -> bool {
-        other.stored.cause() != BinCause::Undelete
-            && !self.entry.follows(other)
-            && !other.follows(&self.entry)
-    }
-
-    fn addresses(&self, id: UniqueId) -> BTreeSet<String> {
-        self.bin.ancestry(id).flat_map(|id| self.bin.addresses(id)).collect()
+    fn races(&self, unseen: &Entry) -> bool {
+        unseen.stored.cause() != BinCause::Undelete && !unseen.follows(&self.entry)
     }
 }
 

@@ -1,16 +1,16 @@
-//! Adds a bin entry to each transaction that removes a part of an entity.
+//! Adds a bin entry to each transaction that removes a part of an entity, or disables a user.
 //!
 //! **Invariants.** An entry holds no credential. It never makes a transaction too large, and
 //! the transaction does not depend on the values that it copies.
 
 use std::collections::BTreeSet;
 
-use crdt::Write;
+use crdt::{Sibling, Write};
 use model::{Key, KeyRef, UniqueIdKind};
 use policy::Effect;
 use wire::{
     Message as _,
-    transaction::{TRANSACTION_BYTES_MAX, WRITES_MAX, encode_dot},
+    transaction::{Meta, TRANSACTION_BYTES_MAX, WRITES_MAX, encode_dot},
     v1,
 };
 
@@ -18,6 +18,7 @@ use super::entries::{self, Bin, Presence};
 use crate::{
     Ctx, Merged,
     call::rules::{CommandRules, Values},
+    iam::inline,
     merge::revocations::access::has,
     state::{
         entity::Entity,
@@ -36,22 +37,24 @@ const HEADER_BYTES: usize = 16 << 10;
 const FRAME_BYTES: usize = 12;
 
 /// Adds the entry to a command's sorted writes. `missed` has the parts that it did not find.
+/// `repeated` has its writes to deleted namesakes, which the entry's names already cover.
 pub(crate) fn add(
     (identity, ctx): (&dyn Merged, &Ctx<'_>),
     rules: &CommandRules,
-    missed: Vec<v1::BinPart>,
+    (missed, repeated): (Vec<v1::BinPart>, &[Write]),
     writes: &mut Vec<Write>,
 ) {
     let (cause, account) = (rules.bin, ctx.caller.account);
     let mut entry = v1::BinEntry { cause: cause.into(), parts: missed, ..Default::default() };
     let mut slots = BTreeSet::new();
     let is_decision = rules.values == Values::Resolves;
-    for Write { key, .. } in writes.iter().filter(|write| write.value.is_none()) {
+    let is_own = |it: &&Write| repeated.binary_search_by(|other| other.key.cmp(&it.key)).is_err();
+    for Write { key, .. } in writes.iter().filter(|write| write.value.is_none()).filter(is_own) {
         let Ok(KeyRef { account: own, id, tag, .. }) = KeyRef::from_bytes(key) else { continue };
         if own != account || !id.kind().is_some_and(|kind| KINDS.contains(&kind)) {
             continue;
         }
-        if is_decision && is_on_record(identity, key) {
+        if is_decision && is_on_record(identity, key) || is_own_hold(identity, ctx, cause, key) {
             continue;
         }
         if field::rules(tag).is_bin_part() {
@@ -67,18 +70,24 @@ pub(crate) fn add(
         }
     }
     let found = Vec::from_iter(slots.iter().filter_map(|key| part(identity, key)));
-    let is_harmless = !found.is_empty()
+    let disables = if is_decision { Vec::new() } else { disables(identity, writes) };
+    let is_harmless = !(found.is_empty() && disables.is_empty())
         && entry.parts.iter().all(|missed| {
             found.iter().any(|it| it.tag == missed.tag) && !missed.holder.starts_with('*')
         })
         && only_allow(Bin::new(identity, account), &found);
-    entry.parts.extend(found);
+    entry.parts.extend(found.into_iter().chain(disables));
     if entry.parts.is_empty() {
         return;
     }
+    // A decision means the entity that it shows, and no namesake.
+    if !is_decision {
+        entry.names = names(Bin::new(identity, account), &entry);
+    }
     // The first piece of a deletion shows whether it removed a membership.
     entry.parts.sort_by_key(|part| part.tag != u32::from(field::MEMBERSHIP.tag()));
-    let reductions: [fn(&mut v1::BinEntry); 3] = [|_| (), drop_members, drop_values];
+    let reductions: [fn(&mut v1::BinEntry); 4] =
+        [|_| (), drop_user_names, drop_members, drop_values];
     for reduce in reductions {
         reduce(&mut entry);
         let added = entries::store(
@@ -92,6 +101,45 @@ pub(crate) fn add(
             return writes.sort_by(|one, other| one.key.cmp(&other.key));
         }
     }
+}
+
+/// Returns the names of the entities that an entry names by id. A deletion has only its own.
+fn names(bin: Bin<'_>, entry: &v1::BinEntry) -> Vec<v1::BinName> {
+    let ends = entry.parts.iter().flat_map(|it| [&it.holder, &it.target]);
+    let ids =
+        BTreeSet::from_iter(ends.filter(|id| entry.entity.is_empty() || **id == entry.entity));
+    let of = |id: &String| {
+        let names = id.parse().map(|id| bin.present_names(id)).unwrap_or_default();
+        Vec::from_iter(names.into_iter().map(|name| v1::BinName { id: id.clone(), name }))
+    };
+    ids.into_iter().flat_map(of).collect()
+}
+
+/// Returns a part for each existing user that the writes disable.
+fn disables(identity: &dyn Merged, writes: &[Write]) -> Vec<v1::BinPart> {
+    let part = |Write { key, value }: &Write| {
+        value.as_ref().filter(|_| Key::tag_of(key) == Some(field::USER_DISABLED.tag()))?;
+        let (KeyRef { account, id, tag, qualifier }, sides) =
+            (KeyRef::from_bytes(key).ok()?, identity.slot(key));
+        // A directory repeats a deactivation for as long as it knows the user.
+        let is_stable =
+            |it: &Sibling<Meta>| it.value.is_some() && identity.doubts().is_stable(&it.dot);
+        (identity.may_exist(Entity { account, id }) && !sides.iter().any(is_stable)).then(|| {
+            let (holder, qualifier) = (id.to_string(), qualifier.to_owned());
+            v1::BinPart { holder, tag: tag.into(), qualifier, ..Default::default() }
+        })
+    };
+    writes.iter().filter_map(part).collect()
+}
+
+/// Returns true if a command releases its own hold, which was never a part of the entity.
+fn is_own_hold(identity: &dyn Merged, ctx: &Ctx<'_>, cause: v1::BinCause, key: &[u8]) -> bool {
+    let sides = identity.slot(key);
+    let is_own = |it: &Sibling<Meta>| {
+        inline::is_hold(key, it.value.as_deref())
+            && it.meta.call.author.principal == ctx.caller.unique_id()
+    };
+    !bin_topics::is_deletion(cause) && !sides.is_empty() && sides.iter().all(is_own)
 }
 
 /// Returns true if earlier calls removed a slot's sound value. A decision only confirms that.
@@ -147,6 +195,10 @@ fn part(identity: &dyn Merged, key: &[u8]) -> Option<v1::BinPart> {
     };
     let (value, source) = (value.map(<[u8]>::to_vec), source.map(|side| encode_dot(side.dot)));
     Some(v1::BinPart { holder: id.to_string(), tag: tag.into(), qualifier, target, value, source })
+}
+
+fn drop_user_names(v1::BinEntry { names, entity, .. }: &mut v1::BinEntry) {
+    names.retain(|it| it.id == *entity || !it.id.starts_with(UniqueIdKind::User.prefix()));
 }
 
 /// Replaces the removed members of each group by one part, which revokes all of its members.

@@ -28,21 +28,33 @@ impl Bin<'_> {
     }
 
     /// Marks each restriction that any author removed after a wanted permission, or shortly before
-    /// it. One that allows nothing comes back, because that undoes no revocation.
+    /// it, or by a doubted call. One that allows nothing comes back, because that undoes no
+    /// revocation.
     pub(crate) fn keep_restrictions(self, parts: &mut [Part], is_wanted: impl Fn(&Part) -> bool) {
         let wanted = parts.iter().filter(|it| matches!(it.fate, Fate::Dismantled) && is_wanted(it));
         let allowing = wanted.filter(|part| self.may_have(part, Effect::Allow));
         let removals: Vec<_> = allowing.map(|part| Rc::clone(&part.removal)).collect();
-        for part in parts.iter_mut().filter(|part| !part.is(&field::TAG)) {
+        for part in parts.iter_mut() {
             let at_ms = part.removal.stored.at_ms;
+            let is_invalid = part.removal.is_doubted
+                && !self
+                    .identity
+                    .doubts()
+                    .is_authorized(self.identity.contents(), &part.removal.dot);
+            if part.is(&field::TAG) && !(is_invalid && matches!(part.fate, Fate::Revoked)) {
+                continue;
+            }
             let was_beside = removals.iter().any(|it| {
-                !it.follows(&part.removal) || it.stored.at_ms.abs_diff(at_ms) <= DISMANTLING_MS_MAX
+                is_invalid
+                    || !it.follows(&part.removal)
+                    || it.stored.at_ms.abs_diff(at_ms) <= DISMANTLING_MS_MAX
             });
             let had_ended = part.grant().is_some_and(|grant| grant.ends_ms <= at_ms);
             part.is_needed = was_beside && !had_ended && self.restricts(part);
             if part.is_needed
                 && matches!(part.fate, Fate::Revoked)
                 && self.is_certain(part)
+                && !part.is(&field::TAG)
                 && !self.may_have(part, Effect::Allow)
             {
                 part.fate = Fate::Dismantled;

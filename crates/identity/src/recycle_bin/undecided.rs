@@ -28,7 +28,7 @@ pub(super) fn entries(bin: Bin<'_>, mut names: BTreeSet<String>) -> BTreeSet<Uni
     let mut found = BTreeSet::new();
     for (id, sides) in in_conflict(bin) {
         names.extend(id.kind().map(|kind| by_name(kind, &identity.face(bin.entity(id)).name)));
-        let addresses = BTreeSet::from_iter(bin.ancestry(id).flat_map(|id| bin.addresses(id)));
+        let addresses = bin.names(id);
         for address in addresses {
             let own = [Topic::Holder, Topic::Life, Topic::Successor].map(|it| (it, &address));
             let members = any_member(&address);

@@ -246,7 +246,7 @@ impl Draft {
             let Ok(KeyRef { account, id, tag, .. }) = KeyRef::from_bytes(&key) else { continue };
             // A draft has no doubts, so a removal that only they record becomes a side.
             let may_be_removed = tag == field::HEAD.tag()
-                && original.doubts().has_missed_removal(&field::NAME.key(account, id))
+                && (**original).doubts().is_removed_by_name(&**original, Entity { account, id })
                 || sides.len() > 1 && may_be_lost(original, &key);
             let removal = sides.last().filter(|_| may_be_removed);
             let removal = removal.map(|last| Sibling { value: None, ..last.clone() });

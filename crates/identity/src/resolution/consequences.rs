@@ -11,7 +11,7 @@ use crate::{
     call::writes::Writes,
     facts::{keys, marker},
     iam::user_status::{self, BY_DIRECTORY},
-    recycle_bin::{former, raced::DoubtedStep, twins},
+    recycle_bin::{entries::Bin, former, raced::DoubtedStep, revocations, twins},
     state::{
         entity::Entity,
         field::{HEAD, NAME, USER_DISABLED},
@@ -81,13 +81,16 @@ pub(super) fn of(identity: &dyn Merged, key: &Key, value: Option<&Value>) -> Vec
     }
 }
 
-/// If a doubter tried to disable this user and missed it, returns the qualifier of its status.
+/// If a doubter disabled a namesake of this user or missed it, returns the qualifier of its status.
 pub(super) fn deactivation(
     identity: &dyn Merged,
     doubter: &Doubter<Meta>,
     user: Entity,
 ) -> Option<&'static str> {
-    let action = doubter.meta.call.action.strip_suffix(NOT_FOUND).filter(|_| is_user(user.id))?;
+    let Some(action) = doubter.meta.call.action.strip_suffix(NOT_FOUND) else {
+        return revocations::status_of(Bin::new(identity, user.account), &doubter.dot, user.id);
+    };
+    is_user(user.id).then_some(())?;
     let qualifier = match COMMANDS.iter().find(|row| row.name == action)?.bin {
         BinCause::DirectoryUpdate => BY_DIRECTORY,
         BinCause::Revocation => "",

@@ -49,6 +49,9 @@ impl Default for Features {
 impl Features {
     /// The lowest feature level at which a node serves. It opens the data of every level.
     pub const FLOOR: u32 = 5;
+    /// The level from which a successful removal reaches namesakes, equal writes merge, and a
+    /// record holds the decisions of trust policies.
+    pub(crate) const BY_NAME: u32 = 6;
 
     /// The feature level that a cluster must have for a key to be written.
     pub fn level_of(&self, key: &[u8]) -> u32 {

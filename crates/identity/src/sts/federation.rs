@@ -8,7 +8,10 @@
 
 use model::{AccountId, Arn, Entropy, SessionName, SourceIdentity, Timestamp, UniqueIdKind, fold};
 use policy::{Context, ContextValue, Request, Verdict, evaluate_federated};
-use wire::v1;
+use wire::v1::{
+    self,
+    authorization_record::{Answer, Key, Trust},
+};
 
 use super::{
     AssumedRole, Duration, RoleSession,
@@ -26,7 +29,7 @@ use crate::{
         principal::{FEDERATED_PROVIDER, request_context},
         profile::KeyGroups,
     },
-    call::decisions::note_trust,
+    call::decisions::{note_duration, note_trust},
     iam::{
         policy::PolicyArn,
         role::max_session_duration,
@@ -108,6 +111,23 @@ pub(crate) struct Vouched<'a> {
     pub(crate) secs_max: Option<u32>,
 }
 
+impl Vouched<'_> {
+    /// Returns the caller's part of a record. A narrower trust policy often reads a further one of
+    /// the subject's keys.
+    fn asker(&self, provider: &str, action: &str) -> Trust {
+        let only_denies = provider != self.provider || action == SET_CONTEXT;
+        let key = |(name, _): &(String, _)| Key { name: fold(name), ..Key::default() };
+        let tenant_keys = self.tenant_keys.iter().filter(|_| !only_denies && action == self.action);
+        Trust {
+            provider: provider.to_owned(),
+            keys: self.keys.iter().filter(|(name, _)| !name.ends_with('*')).map(key).collect(),
+            needs: if only_denies { Answer::Silent } else { Answer::Allows }.into(),
+            tenant_keys: tenant_keys.map(|key| (*key).to_owned()).collect(),
+            ..Trust::default()
+        }
+    }
+}
+
 /// Whether all that should have begun has. To an end nothing is added.
 pub(crate) fn have_begun<'a>(
     begins: impl IntoIterator<Item = &'a Timestamp>,
@@ -138,6 +158,7 @@ pub(crate) fn assume(
     if secs > max_secs {
         return Err(Error::DurationExceedsRoleMax { max_secs });
     }
+    note_duration(identity, role, secs);
     let session = RoleSession {
         role,
         name: session_name,
@@ -266,10 +287,13 @@ pub(crate) fn permit(
     let stored = stored.filter(|stored| !stored.is_empty()).ok_or(refused(vouched.action))?;
     let alternatives: Vec<_> = stored.iter().map(|stored| stored.document.clone()).collect();
     let mut context = context(identity, unsigned, role, vouched);
-    let decide = |provider, action, context: &Context| {
-        note_trust(identity, role, None, action);
+    let decide = |provider: &str, action, context: &Context| {
         let request = Request { action, resource: role_arn.as_str(), context };
-        evaluate_federated(&alternatives, provider, &request)
+        let decision = evaluate_federated(&alternatives, provider, &request);
+        note_trust(identity, (role, None), (&request, &decision), || {
+            vouched.asker(provider, action)
+        });
+        decision
     };
     for action in actions {
         let by_alias = vouched.alias.map(|alias| decide(alias, action, &context).verdict);

@@ -10,7 +10,10 @@ use model::{
     instance::{SessionRequest, fingerprint},
 };
 use policy::{ContextValue, Request, evaluate_service};
-use wire::v1;
+use wire::v1::{
+    self,
+    authorization_record::{Answer, Trust},
+};
 
 use super::{AssumedRole, RoleSession, federation::Unsigned, session_tags::SessionTags};
 use crate::{
@@ -216,6 +219,11 @@ fn trusts(
     context.insert("aws:SourceArn", instance.arn.as_str());
     context.insert("sts:RoleSessionName", instance.name.as_str());
     let request = Request { action: "sts:AssumeRole", resource: arn.as_str(), context: &context };
-    note_trust(identity, role, None, request.action);
-    evaluate_service(&versions, SERVICE, &request).is_allowed()
+    let decision = evaluate_service(&versions, SERVICE, &request);
+    note_trust(identity, (role, None), (&request, &decision), || Trust {
+        service: SERVICE.to_owned(),
+        needs: Answer::Allows.into(),
+        ..Trust::default()
+    });
+    decision.is_allowed()
 }

@@ -29,6 +29,7 @@ use crate::{
     Session,
     authority::{Needs, abridge, drop_grant, record_session},
     authz::authorize::{Extra, check_credential, denied, find_arn},
+    call::decisions::note_duration,
     credentials::credential::{fresh_secret, seal_claims},
     iam::{policy::PolicyArn, role::max_session_duration, tag::Tag},
     state::entity::Entity,
@@ -398,6 +399,7 @@ impl Session {
     /// Returns true if the role allows a session of this length.
     pub(super) fn fits(&self, identity: &dyn Reader, role: Entity) -> bool {
         let secs = self.expires.since_ms(self.issued) / 1000;
+        note_duration(identity, role, secs.try_into().unwrap_or(u32::MAX));
         secs <= u64::from(max_session_duration(identity, role).secs())
     }
 }
@@ -485,6 +487,7 @@ fn duration(
     if secs > max_secs {
         return Err(Error::DurationExceedsRoleMax { max_secs });
     }
+    note_duration(identity, role, secs);
     Ok(secs)
 }
 

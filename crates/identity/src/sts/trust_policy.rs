@@ -6,7 +6,9 @@ use std::sync::Arc;
 
 use model::UniqueId;
 use policy::{Decision, Document, Layer, Request, TrustCaller, evaluate_trust, keys_read};
+use wire::v1::authorization_record::{Answer, Trust};
 
+use super::origin::SET_CONTEXT;
 use crate::{
     Ctx, Reader,
     authz::{
@@ -58,7 +60,6 @@ pub(super) fn trust(
     extra: &Extra,
 ) -> Decision {
     let Some(policy) = TrustPolicy::of(identity, role) else { return untrusted() };
-    note_trust(identity, role, ctx.caller.entity(), action);
     let mut arns = vec![ctx.caller.arn(identity).to_string()];
     if let Some(entity) = ctx.caller.entity() {
         arns.extend(identity.arns(entity).iter().map(ToString::to_string));
@@ -69,7 +70,19 @@ pub(super) fn trust(
     let reads_keys = policy.alternatives.iter().any(|it| !keys_read(it, action).is_empty());
     let context = reads_keys.then(|| context(identity, ctx, (action, resource), extra));
     let context = context.unwrap_or_default();
-    policy.decide(&caller, &Request { action, resource, context: &context })
+    let request = Request { action, resource, context: &context };
+    let decision = policy.decide(&caller, &request);
+    note_trust(identity, (role, ctx.caller.entity()), (&request, &decision), || {
+        let TrustCaller { account, arns, unique_id } = caller;
+        let needs = match action {
+            SET_CONTEXT => Answer::Silent,
+            _ if account == role.account => Answer::AllowsDirectly,
+            _ => Answer::Allows,
+        };
+        let (account, principal) = (account.number(), unique_id.to_string());
+        Trust { account, principal, arns, needs: needs.into(), ..Trust::default() }
+    });
+    decision
 }
 
 /// Returns the decision of a trust policy that does not name the caller.

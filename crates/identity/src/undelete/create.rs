@@ -3,13 +3,14 @@
 //! **Invariants.** The import gets only the names of entities that the bin has found by id, so no
 //! link leads to a namesake.
 
-use model::{Key, UniqueIdKind};
+use model::{Entropy, Key, UniqueIdKind};
 use policy::{Document, DocumentKind, Principal};
+use sha2::{Digest as _, Sha256};
 use wire::v1::{self, ImportMode};
 
 use super::step::{CREATE, Step};
 use crate::{
-    Error, Outcome, Reply,
+    Ctx, Error, Outcome, Reply,
     authority::revocation,
     directory::{UserKey, may_name_user},
     facts::fact::Fact,
@@ -19,7 +20,11 @@ use crate::{
         entries::{Entry, Presence},
         parts::{Fate, Part, slot},
     },
-    state::{entity::Entity, field, index::bin_topics::name_in},
+    state::{
+        entity::Entity,
+        field,
+        index::bin_topics::{Topic, name_in},
+    },
 };
 
 impl Step<'_> {
@@ -36,6 +41,7 @@ impl Step<'_> {
         let mut parts = bin.parts(old);
         bin.raced(old).iter().for_each(|(key, _)| self.report_raced(key, &mut parts));
         parts.retain(|part| self.comes_back(part, &deletion));
+        self.note_leaver(&deletion);
         let mut trust = parts.iter().find_map(|part| part.value(&field::TRUST_POLICY));
         trust.iter_mut().for_each(|trust| _ = self.rebind(trust, |_| true));
         let mut entity = v1::ImportedEntity { arn: self.shown.arn.clone(), ..Default::default() };
@@ -48,20 +54,53 @@ impl Step<'_> {
         if !self.shown.refusal.is_empty() {
             return Ok(());
         }
-        let new = bin.entity(import::new_id(kind, self.ctx));
+        let entropy = &self.entropy_of_id(kind);
+        let ctx = &Ctx { entropy, ..*self.ctx };
+        let new = bin.entity(import::new_id(kind, ctx));
         self.move_denials(new.id)?;
         let command = ImportEntity { entity, mode: ImportMode::Create };
         if !bin.planned.is_empty() {
             let count = bin.planned.keys().filter(|id| id.kind() == Some(kind)).count();
-            self.refuse(import::dry_run(bin.identity, self.ctx, &command, count)?.0.reason);
+            self.refuse(import::dry_run(bin.identity, ctx, &command, count)?.0.reason);
         } else if let Outcome::Write { writes, reply: Reply::ImportEntity(result) } =
-            import::import(bin.identity, self.ctx, &command)?
+            import::import(bin.identity, ctx, &command)?
         {
             self.refuse(result.reason);
             self.writes.include(writes);
+            if bin.identity.merges_by_name() {
+                let head = v1::Head { created_ms: deletion.stored.at_ms };
+                self.writes.put(&field::HEAD, new.id, &head);
+            }
             self.complete(new, &parts, trust.as_ref());
         }
         Ok(())
+    }
+
+    /// Derives the new id from the old one, so that two nodes bring back the same entity. An
+    /// undelete after a rejected one gets another id.
+    fn entropy_of_id(&self, kind: UniqueIdKind) -> Entropy {
+        let (bin, old) = (self.bin, self.command.id);
+        let of = |attempt: usize| Entropy::new(Sha256::digest(format!("{old} {attempt}")).into());
+        let earlier = bin.entries(Topic::Life, old.as_str());
+        let is_unused = |entropy: &Entropy| {
+            let id = import::new_id(kind, &Ctx { entropy, ..*self.ctx });
+            earlier.iter().all(|it| it.stored.successor != id.as_str())
+        };
+        let unused = (0..=earlier.len()).map(of).find(is_unused);
+        unused.filter(|_| bin.identity.merges_by_name()).unwrap_or_else(|| self.ctx.entropy.clone())
+    }
+
+    /// Notes that a later user with this one's name or external id has left.
+    fn note_leaver(&mut self, deletion: &Entry) {
+        let is_user = self.command.id.kind() == Some(UniqueIdKind::User);
+        let calls = self.bin.revocations(self.command.id).deactivations(deletion);
+        if let Some((call, _)) = calls.iter().find(|(it, _)| is_user && it.is_of_namesake) {
+            self.shown.notes.push(format!(
+                "a later user with its name or external id was already disabled or deprovisioned, \
+                 by {}",
+                call.entry.origin()
+            ));
+        }
     }
 
     /// The bin lacks the value of a write that raced the deletion, and has the one before it.

@@ -29,7 +29,7 @@ pub(crate) fn of(identity: &dyn Merged, account: AccountId, id: UniqueId) -> Vec
             let own = entry.stored.parts.iter().filter(|part| part.holder == id.as_str());
             next.extend(own.flat_map(named_in).filter_map(|id| id.parse::<UniqueId>().ok()));
         }
-        let holders = bin.addresses(id).into_iter().flat_map(|it| [any_member(&it), it]);
+        let holders = bin.names(id).into_iter().flat_map(|it| [any_member(&it), it]);
         let markers = holders.map(|holder| Topic::Holder.marker(account, &holder));
         let markers = markers.chain([Topic::Life.marker(account, id.as_str())]);
         found.extend(markers.flat_map(|marker| identity.index().sources(account, marker)));

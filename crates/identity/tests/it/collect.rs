@@ -43,7 +43,7 @@ fn nothing_is_left_of_what_is_gone() {
             collect
                 16 slots
             collect
-                3 slots
+                4 slots
             auth key1
                 no
             root GetUser bob
@@ -128,7 +128,7 @@ fn a_deletion_that_is_contested_is_not_carried_out_by_a_barrier() {
         root GetUser bob",
         expect![[r#"
             collect
-                7 slots
+                8 slots
             root GetUser bob
                 GetUser(User(User { id: AIDA…, name: UserName("bob"), path: Path("/"), arn: Arn { text: "arn:aws:iam::123456789012:user/bob", colons: [3, 7, 11, 12, 25] }, created: T, password_last_used: None, boundary: None, tags: [] }))
             root RemoveUserFromGroup g bob
@@ -136,7 +136,7 @@ fn a_deletion_that_is_contested_is_not_carried_out_by_a_barrier() {
             root DeleteUser bob
                 done
             collect
-                3 slots
+                4 slots
             root GetUser bob
                 NoSuchEntity { noun: User, name: "bob" }
         "#]],

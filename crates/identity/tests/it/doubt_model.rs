@@ -143,7 +143,7 @@ impl Model {
             let Fact::UnlessMissed(item) = fact else { return None };
             let words = Vec::from_iter(item.splitn(4, ' '));
             let counts = |by| removals::may_follow(self, by, (removal, giver), owner);
-            if !removal.declares(Fact::Misses(words[0])) || !counts(by) {
+            if !claims(removal, words[0], (giver, owner)) || !counts(by) {
                 return None;
             }
             let [_, id, tag, qualifier] = words[..] else { return Some(None) };
@@ -183,6 +183,32 @@ impl Model {
     }
 }
 
+/// Returns true if a removal names an item, and found none of the entities that its giver changes.
+fn claims(removal: &Tx, hash: &str, (giver, owner): (&Tx, &Key)) -> bool {
+    let ids = removal.facts().filter_map(|(_, fact)| {
+        let Fact::Misses(item) = fact else { return None };
+        Some(item.strip_prefix(hash)?.trim())
+    });
+    let is_changed = |id: &str| {
+        let is_link = |key| compare::is(key, "MEMBERSHIP ATTACHMENT INSTANCE_PROFILE_ROLE");
+        let mut keys = giver.writes.keys();
+        owner.id.as_str() == id
+            || keys.any(|it| it.id.as_str() == id || is_link(it) && *it.field.qualifier == *id)
+    };
+    let ids = Vec::from_iter(ids);
+    !ids.is_empty() && !ids.into_iter().any(is_changed)
+}
+
+/// Returns true for two imports that give one entity the same parts.
+fn import_alike(one: &Tx, other: &Tx) -> bool {
+    let mut lists = one.facts().filter(|(_, fact)| matches!(fact, Fact::Lists(_)));
+    other.declares(Fact::Replaces) && lists.any(|(key, _)| other.facts.contains(key))
+}
+
+fn is_hold(tx: &Tx) -> bool {
+    tx.declares(Fact::Timed) && tx.writes.keys().any(|it| field(it) == "INLINE_POLICY")
+}
+
 /// Returns true if `other` may take away a marker that `tx` needs.
 fn takes(other: &Tx, tx: &Tx) -> bool {
     // Two replacements of a group's members by the same list agree.
@@ -192,6 +218,11 @@ fn takes(other: &Tx, tx: &Tx) -> bool {
                 && other.facts.contains(key)
                 && Marker::Members(key.id).id() == Some(marker)
         })
+    };
+    let suits = |marker| {
+        tx.record.is_some()
+            && tx.facts().any(|(key, fact)| key.id == marker && fact == Fact::Replaces)
+            && (is_hold(other) || import_alike(tx, other))
     };
     let written = || other.writes.keys();
     let is_harmless = |fact| match fact {
@@ -209,7 +240,8 @@ fn takes(other: &Tx, tx: &Tx) -> bool {
         let mut facts = tx.facts().filter(|(key, _)| key.id == marker).peekable();
         facts.peek().is_some() && facts.all(|(_, fact)| is_harmless(fact))
     };
-    shared_markers(tx, other).any(|it| other.changes[&it] && !agrees(it) && !spares(it))
+    shared_markers(tx, other)
+        .any(|it| other.changes[&it] && !agrees(it) && !suits(it) && !spares(it))
 }
 
 /// Returns true if an earlier transaction may have made `tx` possible.
@@ -245,6 +277,7 @@ fn replaces(import: &Tx, other: &Tx) -> bool {
         let mut parts = other.writes.keys().filter(|it| it.id == id && PARTS.contains(&field(it)));
         markers.iter().any(|it| other.changes.contains_key(it))
             && !other.declares(Fact::Timed)
+            && !import_alike(import, other)
             && parts.any(|key| !import.writes.contains_key(key))
     })
 }

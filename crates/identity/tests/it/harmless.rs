@@ -187,19 +187,22 @@ fn a_tag_or_a_deactivation_does_not_undo_a_deletion() {
         ada DeleteAccessKey svc key3
         ada DetachUserPolicy svc Reads
         ada DeleteUser svc";
-    let both = leave.replace("ada", "b: ada");
+    let successor = "ada CreateUser svc\nada CreateAccessKey svc";
     for other in [
         "b: ada TagUser svc team=x",
         "b: ada TagUser svc old=2",
         "b: ada UpdateAccessKey svc key3 Inactive",
-        &both,
     ] {
-        let successor = "ada CreateUser svc\nada CreateAccessKey svc";
         let tagged = "root TagUser svc old=1\ncollect";
         let mut history = raced(&format!("{tagged}\n{leave}\n{successor}\n{other}"));
         assert_eq!(conflicts(&history), 0, "{}", history.run("conflicts"));
         assert_eq!(working(&mut history, ["key3", "key4"]), [false, true], "{other}");
     }
+    // Equal deletions cost nothing, but the second one also means the successor's name.
+    let both = leave.replace("ada", "b: ada");
+    assert_eq!(conflicts(&raced(&format!("{leave}\n{both}"))), 0);
+    let mut history = raced(&format!("{leave}\n{successor}\n{both}"));
+    assert_eq!(working(&mut history, ["key3", "key4"]), [false, false]);
 }
 
 /// Returns the call that denies ada everything if a key has the value `x`.

@@ -83,7 +83,7 @@ fn a_key_that_is_deleted_while_it_is_used_is_gone() {
             root GetAccessKeyLastUsed key1
                 AccessDenied { message: "User: arn:aws:iam::123456789012:root is not authorized to perform iam:GetAccessKeyLastUsed on resource: access key AKIAYJPL7564O3RQQGJ3" }
             collect
-                0 slots
+                1 slots
         "#]],
     );
 }

@@ -1,13 +1,16 @@
 //! The tokens of a user whose name passes on while another node disables the user.
 
-use identity::sts::web_identity::{
-    TokenClaims, VerifiedToken,
-    bearer::{Bearer, Mapping, Presentation},
+use identity::{
+    resolution::cause::Decision,
+    sts::web_identity::{
+        TokenClaims, VerifiedToken,
+        bearer::{Bearer, Mapping, Presentation},
+    },
 };
 use model::Timestamp;
 
 use crate::{
-    derived::must,
+    derived::{causes::decide, must},
     history::{ACCOUNT, History},
     parse::name,
     race::sessions::id_token,
@@ -31,6 +34,9 @@ fn a_leavers_token_does_not_pass_to_the_next_holder_of_its_name() {
             assert_eq!(accepts(&history, issued), [false; 2], "{race}\n{heir}");
             for merge in ["sync", "collect"] {
                 must(&mut history, merge);
+                // The disabling also means the heir's name.
+                assert_eq!(decide(&mut history, "root", Decision::Keep), []);
+                must(&mut history, "root EnableUser bob\nsync");
                 history.skip(600);
                 assert_eq!(accepts(&history, issued), [false; 2], "{race}\n{heir}\n{merge}");
                 assert_eq!(accepts(&history, history.now()), [true; 2], "{race}\n{heir}\n{merge}");

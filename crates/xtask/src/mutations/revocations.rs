@@ -22,8 +22,8 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     Mutation {
         name: "a stable call loses its authorization",
         file: "crates/identity/src/merge/doubt/authorized.rs",
-        from: "self.authorized.extend(found);",
-        to: "drop(found);",
+        from: "self.authorized.extend(valid);",
+        to: "drop(valid);",
         caught_by: CASES,
     },
     Mutation {

@@ -132,6 +132,9 @@ impl Written<'_> {
             (Safe::FirstValue | Safe::FirstOrRemoval, Some(_)) => is_first,
             (Safe::FirstOrConfirmed, Some(_)) => is_first || self.found == Found::Doubted,
             (Safe::FirstWithoutDeny, Some(value)) => is_first && denies_nothing(value),
+            (Safe::FurtherKeys, Some(value)) => {
+                v1::SamlMetadata::decode(value).is_ok_and(|it| it.only_adds)
+            }
             (Safe::Activation, Some(value)) => {
                 v1::Text::decode(value).is_ok_and(|it| it.text.parse().ok() == Some(Status::Active))
             }

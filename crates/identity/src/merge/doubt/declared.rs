@@ -66,7 +66,9 @@ pub(super) fn meaning(Entity { account, id }: Entity, fact: Fact<'_>) -> Meaning
         Fact::Overrules(value) => changes(Marker::Exclusive(id, value), MayTake),
         Fact::Releases(value) => changes(Marker::Exclusive(id, value), Gives),
         // `missed.rs` decides which concurrent calls it doubts.
-        Fact::Misses(item) => changes(Marker::Missed(item), Gives),
+        Fact::Misses(item) => {
+            changes(Marker::Missed(item.split(' ').next().unwrap_or(item)), Gives)
+        }
         Fact::AddsMfa => changes(Marker::NewMfa(id), MayTake),
         Fact::Clears => changes(Marker::Cleared(id), Gives),
         Fact::Replaces => changes(Marker::Import(id), Gives),

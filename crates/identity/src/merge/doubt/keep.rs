@@ -49,6 +49,7 @@ pub struct UnstableSnapshot {
     brief_issues: Vec<v1::BriefIssues>,
     binned: Vec<v1::BinnedDoubt>,
     authorized: Vec<v1::Dot>,
+    revoked: Vec<v1::Dot>,
 }
 
 impl UnstableSnapshot {
@@ -66,7 +67,8 @@ impl UnstableSnapshot {
 
     /// Messages that, merged, are the whole; metas come before whatever names them.
     fn messages(&self) -> impl Iterator<Item = v1::Doubts> {
-        let Self { slots, unsettled, stable, settled, brief_issues, binned, authorized } = self;
+        let Self { slots, unsettled, stable, settled, brief_issues, binned, authorized, revoked } =
+            self;
         let blank = v1::Doubts::default;
         let known = |(dot, meta): (Name, &Meta)| v1::KnownMeta {
             dot: Some(dot_of(&dot)),
@@ -90,6 +92,11 @@ impl UnstableSnapshot {
                 authorized
                     .chunks(ENTRIES_MAX)
                     .map(move |it| v1::Doubts { authorized: it.into(), ..blank() }),
+            )
+            .chain(
+                revoked
+                    .chunks(ENTRIES_MAX)
+                    .map(move |it| v1::Doubts { revoked: it.into(), ..blank() }),
             )
     }
 
@@ -217,6 +224,7 @@ impl Doubts {
             brief_issues: self.brief.to_messages(),
             binned: self.binned.to_messages(),
             authorized: self.authorized.iter().map(dot_of).collect(),
+            revoked: self.revoked.iter().map(dot_of).collect(),
         }
     }
 
@@ -236,6 +244,7 @@ impl Doubts {
                 brief_issues,
                 binned,
                 authorized,
+                revoked,
             } = message.map_err(|_| UnstableSnapshotError("doubts"))?;
             metas.into_iter().try_for_each(|meta| known.read(meta))?;
             slots.into_iter().try_for_each(|slot| doubts.restore_slot(&known, slot))?;
@@ -248,6 +257,9 @@ impl Doubts {
             }
             for dot in authorized {
                 doubts.authorized.insert(read_name(Some(dot))?);
+            }
+            for dot in revoked {
+                doubts.revoked.insert(read_name(Some(dot))?);
             }
             if let Some(settled) = settled {
                 doubts.settled = decode_vector(&settled);
@@ -348,6 +360,7 @@ impl Doubts {
         self.join_brief_issues(other, [ours, theirs]);
         self.binned.join(&other.binned);
         self.authorized.extend(&other.authorized);
+        self.revoked.extend(&other.revoked);
         for (node, seq) in &other.settled.dots {
             advance(&mut self.settled, Dot::new(*node, *seq));
         }

@@ -7,10 +7,18 @@ use std::{collections::BTreeMap, ops::RangeInclusive, sync::Arc};
 use crdt::{
     Cause as _, Dot, Doubter, Name, Overwritten, Sibling, State, Value, VersionVector, Write,
 };
+use model::Key;
 use wire::transaction::Meta;
 
 use super::{Doubts, Unsettled, name, says_nothing, when::Cause};
-use crate::{facts::marker::Marker, state::entity::Entity};
+use crate::{
+    facts::marker::Marker,
+    state::{
+        entity::Entity,
+        field::NAME,
+        index::{call_kind::NOT_FOUND, differ},
+    },
+};
 
 impl Doubts {
     /// The keys of what a transaction wrote, if it is not settled, without what it relied on.
@@ -101,10 +109,45 @@ impl Doubts {
         standing.or_else(|| self.past.written(key, dot))
     }
 
-    /// Returns true if a missed removal doubts a write to the slot.
+    /// Returns true if a missed removal applies to the slot.
     pub(crate) fn has_missed_removal(&self, key: &[u8]) -> bool {
-        let sides = self.views.get(key).into_iter().flatten();
-        sides.flat_map(|side| self.past.doubters(key, &side.dot)).any(Cause::is_missed)
+        let Some(sides) = self.views.get(key) else { return false };
+        let mut causes = sides.iter().flat_map(|side| self.missed_causes(key, side));
+        causes.any(|cause| cause.is_missed() || differ(sides))
+    }
+
+    /// Returns the causes that make a missed removal apply to a write. A removal by an entity's
+    /// former name repeats the new name, and applies once the rename is doubted.
+    pub(super) fn missed_causes<'a>(
+        &'a self,
+        key: &[u8],
+        side: &Sibling<Meta>,
+    ) -> impl Iterator<Item = &'a Cause> + use<'a> {
+        let is_by_former_name = side.value.is_some()
+            && side.meta.call.action.ends_with(NOT_FOUND)
+            && Key::tag_of(key) == Some(NAME.tag());
+        let all = self.past.doubters(key, &side.dot).iter();
+        all.filter(move |cause| is_by_former_name || cause.is_missed())
+    }
+
+    /// Returns the slots of the names that the latest unsettled transactions changed from this one.
+    pub(crate) fn renamed_from(&self, marker: model::UniqueId, max: usize) -> Vec<&[u8]> {
+        let of_node = |node| self.changing.of_node(marker, node, 0..=u64::MAX).rev().take(max);
+        let calls = self.changing.nodes(marker).flat_map(of_node);
+        let keys = calls.filter_map(|dot| self.unsettled.get(&dot)).flat_map(|it| it.keys.iter());
+        keys.filter(|key| Key::tag_of(key) == Some(NAME.tag())).collect()
+    }
+
+    /// Returns true if an unstable transaction changed any of these markers.
+    pub(crate) fn has_unstable_change(
+        &self,
+        mut ids: impl Iterator<Item = model::UniqueId>,
+    ) -> bool {
+        ids.any(|id| {
+            let unstable =
+                |node| self.changing.of_node(id, node, self.stable.get(&node) + 1..=u64::MAX);
+            self.changing.nodes(id).flat_map(unstable).next().is_some()
+        })
     }
 
     /// Returns the transactions of all causes that doubt a write. They may repeat.

@@ -1,4 +1,4 @@
-//! Makes a missed removal doubt the concurrent call that gave its item.
+//! Makes a removal doubt the concurrent call that gave another item with the same names.
 //!
 //! **Invariants.** The result depends only on the set of applied transactions, and only grows with
 //! it. No transaction that had seen the removal has a part in it.
@@ -16,7 +16,8 @@ pub(super) use self::open::OpenRaces;
 use super::{
     Doubts, Unsettled,
     documents::Documents,
-    possible::Outlook,
+    possible::{Counts, Outlook},
+    says_nothing,
     when::{Cause, When},
 };
 use crate::{
@@ -25,7 +26,7 @@ use crate::{
         keys::{fact_in, fact_key},
         marker::{self, Marker},
     },
-    state::entity::Entity,
+    state::{entity::Entity, field},
 };
 
 /// A missed removal, and a concurrent transaction that follows one of its markers.
@@ -47,6 +48,10 @@ impl Doubts {
                 }
             }
         }
+        races.retain(|race| {
+            self.sides(*race)
+                .is_some_and(|(claims, follows)| follows.followed(&claims).next().is_some())
+        });
         races
     }
 
@@ -97,12 +102,12 @@ impl Doubts {
         let seen = follows.seen(giver).into_iter().chain([Dot::new(giver.0, giver.1)]);
         seen.for_each(|dot| advance(before, dot));
         let own = Some(removal);
-        Some(read(Outlook { doubts: self, state, own, deps, before, counts_rivals: true }))
+        Some(read(Outlook { doubts: self, state, own, deps, before, counts: Counts::Everything }))
     }
 }
 
 impl Unsettled {
-    /// Returns true for a missed removal of feature level 5.
+    /// Returns true for a removal that claims markers, from feature level 5.
     pub(super) fn counts_while_valid(&self) -> bool {
         self.changes.iter().any(|(id, _)| marker::is_missed(*id))
             && self.keys.iter().filter_map(fact_in).any(|it| it.1 == Fact::WhileValid)
@@ -111,16 +116,38 @@ impl Unsettled {
     /// Returns the owner of each given item that a removal claims, with the item's slot if only
     /// that depends on the marker.
     fn followed(&self, removal: &Self) -> impl Iterator<Item = (Entity, Option<Box<[u8]>>)> {
-        self.keys.iter().filter_map(fact_in).filter_map(|(owner, fact)| {
+        let found = Vec::from_iter(removal.found());
+        self.keys.iter().filter_map(fact_in).filter_map(move |(owner, fact)| {
             let Fact::UnlessMissed(item) = fact else { return None };
             let mut words = item.splitn(4, ' ');
-            let claimed = Marker::Missed(words.next()?).id()?;
+            let hash = words.next()?;
+            let claimed = Marker::Missed(hash).id()?;
             let mut slot = || {
                 let (id, tag) = (words.next()?.parse().ok()?, words.next()?.parse().ok()?);
                 Some(Key::new(owner.account, id, tag, words.next()?).to_bytes())
             };
-            removal.changes.iter().any(|(id, _)| *id == claimed).then(|| (owner, slot()))
+            let is_found = |&(its, id): &(&str, &str)| {
+                its == hash && (owner.id.as_str() == id || self.writes_to(id))
+            };
+            let counts = removal.changes.iter().any(|(id, _)| *id == claimed);
+            (counts && !found.iter().any(is_found)).then(|| (owner, slot()))
         })
+    }
+
+    /// Returns the hash of each item that it removed, with the entity that it found.
+    fn found(&self) -> impl Iterator<Item = (&str, &str)> {
+        self.keys.iter().filter_map(|key| {
+            let (_, Fact::Misses(item)) = fact_in(key)? else { return None };
+            item.split_once(' ')
+        })
+    }
+
+    /// Returns true if it writes a slot of the entity, or a link to it.
+    fn writes_to(&self, id: &str) -> bool {
+        let slots = self.keys.iter().filter(|key| !says_nothing(key));
+        slots
+            .filter_map(|key| KeyRef::from_bytes(key).ok())
+            .any(|it| it.id.as_str() == id || field::rules(it.tag).is_link() && it.qualifier == id)
     }
 }
 

@@ -9,7 +9,7 @@ use model::{AccountId, UniqueId};
 use policy::{Document, DocumentKind};
 use wire::v1;
 
-pub use super::pinned::serves_as;
+pub use super::{pinned::serves_as, trust::admits};
 use crate::{
     Merged,
     facts::record::RecordedKeys,

@@ -31,7 +31,7 @@ pub(super) fn tenure(value: Option<&Value>) -> Option<v1::Tenure> {
     v1::Tenure::decode(&**value?).ok()
 }
 
-fn seconds(value: Option<&Value>) -> Option<u64> {
+pub(super) fn seconds(value: Option<&Value>) -> Option<u64> {
     let Some(value) = value else { return Some(MaxSessionDuration::DEFAULT.secs().into()) };
     Some(v1::Number::decode(&**value).ok()?.number)
 }

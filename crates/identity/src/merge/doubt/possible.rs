@@ -32,11 +32,31 @@ pub(super) struct Outlook<'a> {
     pub(super) deps: &'a VersionVector,
     /// The transactions that are taken to precede it. They include `deps`.
     pub(super) before: &'a VersionVector,
-    /// False to take an earlier write for accepted although it has a rival.
-    pub(super) counts_rivals: bool,
+    pub(super) counts: Counts<'a>,
+}
+
+/// The reasons for which a call counts as refused.
+#[derive(Clone, Copy)]
+pub(super) enum Counts<'a> {
+    Everything,
+    /// An earlier write counts as accepted although it has a rival.
+    WithoutRivals,
+    /// Only the reasons that certainly refuse it in some order. The function returns true for an
+    /// earlier transaction whose caller was certainly revoked.
+    Certain(&'a dyn Fn(Name) -> bool),
 }
 
 impl<'a> Outlook<'a> {
+    pub(super) fn needs_certainty(&self) -> bool {
+        matches!(self.counts, Counts::Certain(_))
+    }
+
+    /// Returns true if this cause of doubt about an earlier transaction counts.
+    fn undoes(&self, cause: &Cause, earlier: Name) -> bool {
+        let Counts::Certain(is_revoked) = self.counts else { return true };
+        cause.is_missed() || is_revoked(earlier)
+    }
+
     /// Returns the possible values of a slot. One value can be listed several times.
     pub(super) fn values(&self, key: &[u8]) -> Vec<Possible<'a>> {
         self.values_by(key, |_| true)
@@ -79,12 +99,12 @@ impl<'a> Outlook<'a> {
         When::any(doubted).or(&self.missed_removal(key))
     }
 
-    /// Returns the condition on which a missed removal doubts a write to a slot.
+    /// Returns the condition on which a missed removal applies to a slot.
     pub(super) fn missed_removal(&self, key: &[u8]) -> When {
-        When::any(self.writes(key).map(|(one, when)| {
-            let doubters = self.doubts.past.doubters(key, &one.dot).iter();
-            when.and(&self.given(doubters.filter(|cause| cause.is_missed())))
-        }))
+        When::any(
+            self.writes(key)
+                .map(|(one, when)| when.and(&self.given(self.doubts.missed_causes(key, one)))),
+        )
     }
 
     /// Returns the last writes to a slot that precede the transaction, and the concurrent ones.
@@ -108,8 +128,9 @@ impl<'a> Outlook<'a> {
             }
             // Only a write that precedes the call can have made the entity exist.
             (self.before.get(&dot.0) >= dot.1).then(|| {
-                let doubted = self.unknown(dot, other.doubted().causes().iter());
-                doubted.or(&self.unknown(dot, other.rivals.iter()))
+                let doubted = other.doubted();
+                let causes = doubted.causes().iter().chain(&other.rivals);
+                self.unknown(dot, causes.filter(|cause| self.undoes(cause, dot)))
             })
         };
         When::any(self.doubts.changing.of(marker).filter_map(of))
@@ -127,7 +148,12 @@ impl<'a> Outlook<'a> {
             };
             Some(self.unknown(dot, other.rivals.iter().filter(is_missed)))
         };
-        let rivalled = self.doubts.watches.rivalled.of(id).filter(|_| self.counts_rivals);
+        let rivalled = self
+            .doubts
+            .watches
+            .rivalled
+            .of(id)
+            .filter(|_| matches!(self.counts, Counts::Everything));
         When::any(rivalled.filter(|(node, seq)| self.before.get(node) >= *seq).filter_map(of))
     }
 
@@ -161,7 +187,8 @@ impl<'a> Outlook<'a> {
     }
 
     fn doubted(&self, key: &[u8], sibling: &Sibling<Meta>) -> When {
-        self.given(self.doubts.past.doubters(key, &sibling.dot).iter())
+        let causes = self.doubts.past.doubters(key, &sibling.dot).iter();
+        self.given(causes.filter(|cause| self.undoes(cause, name(&sibling.dot))))
     }
 
     /// Returns the values that the preceding transactions can leave in a slot.

@@ -21,8 +21,9 @@ use super::{
     documents::{Documents, Parsed},
     name,
     pinned::{serves_as, tenure},
-    possible::Outlook,
+    possible::{Counts, Outlook},
     reach::slots,
+    trust,
     when::{Cause, When},
 };
 use crate::{
@@ -83,8 +84,14 @@ impl Doubts {
         let (state, documents) =
             (identity.state(), &Documents::new(identity.contents(), Parsed::default()));
         let deps = state.vector();
-        let outlook =
-            Outlook { doubts: self, state, own: None, deps, before: deps, counts_rivals: true };
+        let outlook = Outlook {
+            doubts: self,
+            state,
+            own: None,
+            deps,
+            before: deps,
+            counts: Counts::Everything,
+        };
         refused(outlook, documents, record, 0).is_never()
     }
 
@@ -119,7 +126,7 @@ impl Doubts {
             own: Some(dot),
             deps,
             before: deps,
-            counts_rivals: true,
+            counts: Counts::Everything,
         };
         let found = refused(outlook, documents, &record, REPLACEMENTS_MAX).or(&unforgiven);
         // A cause needs a part. This takes an origin that evaluates policies differently.
@@ -148,11 +155,11 @@ pub(super) fn refused(
     depth: usize,
 ) -> When {
     let inputs = Outlook { before: outlook.deps, ..outlook };
-    let pinned = record.pinned.iter().map(|key| changed(inputs, key));
+    let pinned = record.pinned.iter().map(|key| changed(inputs, record, key));
     let decisions = record.decisions.iter();
     let decisions = decisions.map(|it| Recheck::new(outlook, documents, record, it).refused());
     let found = When::any(pinned.chain(decisions));
-    if depth == 0 {
+    if depth == 0 && !outlook.needs_certainty() {
         return found;
     }
     When::any(found.causes().iter().map(|cause| {
@@ -160,6 +167,8 @@ pub(super) fn refused(
         let before = &past_of(outlook, cause);
         if before == outlook.before {
             return alone;
+        } else if depth == 0 {
+            return When::NEVER;
         }
         alone.and(&refused(Outlook { before, ..outlook }, documents, record, depth - 1))
     }))
@@ -178,12 +187,20 @@ fn past_of(outlook: Outlook<'_>, cause: &Cause) -> VersionVector {
 }
 
 /// Returns the condition on which a slot may have a value that the call cannot rely on.
-fn changed(outlook: Outlook<'_>, key: &[u8]) -> When {
+fn changed(outlook: Outlook<'_>, record: &Record, key: &[u8]) -> When {
     let Ok(slot) = KeyRef::from_bytes(key) else { return When::NEVER };
     let (seen, others): (Vec<_>, Vec<_>) =
         outlook.values(key).into_iter().partition(|(_, when)| when.is_always());
     let is_as_good = |value| seen.iter().any(|(old, _)| serves_as(slot.tag, value, *old));
-    let others = others.into_iter().filter(|(value, _)| !is_as_good(*value));
+    // Only the removal of a grant certainly ends a session that needs it.
+    let refuses = |value: Option<&Value>| match trust::decide(&record.trusts, key, value) {
+        Some(admits) => !admits,
+        None if outlook.needs_certainty() && record.pinned.iter().any(|it| **it == *key) => {
+            value.is_none() && field::rules(slot.tag).can_end()
+        }
+        None => true,
+    };
+    let others = others.into_iter().filter(|(value, _)| !is_as_good(*value) && refuses(*value));
     When::any(others.map(|(_, when)| when)).or(&outlook.contested(slot.id, |key| *key == slot))
 }
 
@@ -375,7 +392,7 @@ impl<'a> Recheck<'a> {
             recorded.insert_many(key, values);
             for slot in self.decision.slots_of(key) {
                 stale.push(key);
-                is_stale = is_stale.or(&changed(self.inputs, &slot));
+                is_stale = is_stale.or(&changed(self.inputs, self.record, &slot));
             }
         }
         let mut contexts = vec![(recorded.clone(), lacks_key, When::always())];
@@ -385,8 +402,9 @@ impl<'a> Recheck<'a> {
         }
         let cases = self.resources.iter().flat_map(|(resource, named)| {
             contexts.iter().map(move |(context, has_unknown, when)| {
-                // The evaluator reads an unknown key against the caller, and a mirror must not.
-                let found = match (self.is_mirrored && *has_unknown, summary.may_allow) {
+                // The evaluator reads an unknown key against the caller, and these two must not.
+                let is_lenient = self.is_mirrored || self.outlook.needs_certainty();
+                let found = match (is_lenient && *has_unknown, summary.may_allow) {
                     (true, true) => Bearing::Allows,
                     (true, false) => Bearing::Silent,
                     (false, _) => bearing(document, &Request { action, resource, context }),

@@ -11,10 +11,10 @@ use std::collections::BTreeSet;
 use crdt::{Name, NodeId};
 use model::{KeyRef, UniqueId};
 
-use super::{Doubts, when::Cause};
+use super::{Doubts, Unsettled, when::Cause};
 use crate::{
-    facts::{fact::Fact, keys::fact_in, marker},
-    state::field,
+    facts::{fact::Fact, keys::fact_in, marker, record::Record},
+    state::field::{self, INLINE_POLICY},
 };
 
 impl Doubts {
@@ -65,5 +65,29 @@ impl Doubts {
         };
         keys(addition).filter(is_replaced).any(|slot| keys(import).all(|key| key != slot))
             && !keys(addition).any(|key| matches!(fact_in(key), Some((_, Fact::Timed))))
+            && !self.unsettled.get(&addition).is_some_and(|it| it.imports_as(keys(import)))
+    }
+}
+
+impl Unsettled {
+    /// Returns true if its change of an entity cannot refuse the import with these keys, because it
+    /// puts the entity on hold or gives it the same parts.
+    pub(super) fn suits_import(&self, entity: UniqueId, keys: &[&[u8]]) -> bool {
+        let mut facts = keys.iter().filter_map(|key| fact_in(key));
+        facts.any(|(about, fact)| about.id == entity && fact == Fact::Replaces)
+            && keys.iter().any(|key| Record::is_in(key))
+            && (self.is_hold() || self.imports_as(keys.iter().copied()))
+    }
+
+    pub(super) fn is_hold(&self) -> bool {
+        self.keys.iter().any(|key| field::of(key).tag == INLINE_POLICY.tag())
+            && self.keys.iter().any(|key| matches!(fact_in(key), Some((_, Fact::Timed))))
+    }
+
+    /// Returns true if it is an import with the same list of parts as the call with these keys.
+    fn imports_as<'a>(&self, mut keys: impl Iterator<Item = &'a [u8]>) -> bool {
+        let list = keys.find(|key| matches!(fact_in(key), Some((_, Fact::Lists(_)))));
+        list.is_some_and(|list| self.keys.iter().any(|own| own == list))
+            && self.keys.iter().any(|key| matches!(fact_in(key), Some((_, Fact::Replaces))))
     }
 }

@@ -73,7 +73,7 @@ impl Doubts {
 
     /// Makes two concurrent transactions each other's rivals.
     fn pair(&mut self, one: Name, other: Name, stale: &mut BTreeSet<Box<[u8]>>) {
-        // A deactivation makes no call possible, and refuses no deletion.
+        // A deactivation makes no call possible, and refuses no deletion. A hold only waits.
         let is_deactivation = |dot: &Name| {
             let keys = self.unsettled.get(dot).into_iter().flat_map(|it| it.keys.iter());
             keys.filter(|key| !says_nothing(key))
@@ -84,7 +84,8 @@ impl Doubts {
                         && it.changes.iter().any(|(_, change)| *change == Change::MayTake)
                 })
         };
-        if ![one, other].iter().any(is_deactivation) {
+        let is_hold = |dot: &Name| self.unsettled.get(dot).is_some_and(|it| it.is_hold());
+        if ![one, other].iter().any(|dot| is_deactivation(dot) || is_hold(dot)) {
             self.add_rival(one, other, stale);
             self.add_rival(other, one, stale);
         }

@@ -20,8 +20,11 @@ impl Unsettled {
         keys: impl Iterator<Item = &'a [u8]>,
     ) -> bool {
         let own = || self.keys.iter().filter_map(|key| KeyRef::from_bytes(key).ok());
-        let mut spares = false;
-        for (key, (about, fact)) in keys.filter_map(|key| Some((key, fact_in(key)?))) {
+        let (keys, mut spares) = (Vec::from_iter(keys), false);
+        if self.suits_import(marker, &keys) {
+            return true;
+        }
+        for (key, (about, fact)) in keys.into_iter().filter_map(|key| Some((key, fact_in(key)?))) {
             if matches!(fact, Fact::Lists(_)) && Marker::Members(about.id).id() == Some(marker) {
                 // Both give the group the same members.
                 spares |= self.keys.iter().any(|own| own == key);

@@ -11,7 +11,11 @@ use crdt::{Digest, PastWith, Sibling, Siblings};
 use wire::transaction::Meta;
 
 use super::when::Cause;
-use crate::{iam::timed::longest, merge::reencrypted, state::field};
+use crate::{
+    iam::{inline, timed::longest},
+    merge::reencrypted,
+    state::field,
+};
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Views {
@@ -57,7 +61,8 @@ pub(super) fn view(
     key: &[u8],
     siblings: &[Sibling<Meta>],
 ) -> Option<Siblings<Meta>> {
-    let doubted = past.view(key, siblings);
+    let mut doubted = past.view(key, siblings);
+    doubted.iter_mut().for_each(|all| all.retain(|it| !is_released((past, key), siblings, it)));
     let is_doubted = |sibling: &Sibling<Meta>| !past.doubters(key, &sibling.dot).is_empty();
     let standing = doubted.as_deref().unwrap_or(siblings);
     let shown = reencrypted::view(key, standing, is_doubted);
@@ -66,6 +71,25 @@ pub(super) fn view(
 
 /// Returns true if a slot with several siblings can have a view although none is doubted.
 pub(super) fn hides_siblings(key: &[u8]) -> bool {
-    let row = field::of(key);
-    row.secret().is_some() || row.can_end()
+    reencrypted::can_differ(key) || field::of(key).can_end()
+}
+
+/// Returns true for a hold that its own author has removed. It does not return with a doubt.
+fn is_released(
+    (past, key): (&PastWith<Meta, Cause>, &[u8]),
+    stored: &[Sibling<Meta>],
+    hold: &Sibling<Meta>,
+) -> bool {
+    let is_own =
+        |it: &Sibling<Meta>| it.meta.call.author.principal == hold.meta.call.author.principal;
+    inline::is_hold(key, hold.value.as_deref())
+        && past
+            .overwritten(key)
+            .and_then(|all| all.iter().find(|it| it.sibling.dot == hold.dot))
+            .is_some_and(|gone| {
+                gone.by.iter().any(|by| {
+                    let standing = stored.iter().find(|it| it.dot == by.dot);
+                    standing.or_else(|| past.written(key, &by.dot)).is_some_and(is_own)
+                })
+            })
 }

@@ -311,11 +311,11 @@ impl Doubts {
         })
     }
 
-    /// Returns true if a missed removal doubts a write to a slot, even an overwritten one.
+    /// Returns true if a missed removal applies to a write to a slot, even an overwritten one.
     fn has_missed_doubter(&self, state: &State<Meta>, key: &[u8]) -> bool {
         let writes = state.get(key).iter().chain(self.past.gone(key));
         self.past.has_doubts(key)
-            && writes.flat_map(|write| self.past.doubters(key, &write.dot)).any(Cause::is_missed)
+            && writes.flat_map(|write| self.missed_causes(key, write)).next().is_some()
     }
 
     fn unstable(&self) -> impl Iterator<Item = (Name, &Unsettled)> {

@@ -1,6 +1,6 @@
 //! Describes a missed removal for the bin, so that no undelete brings its item back.
 
-use model::{AccountId, UniqueIdKind};
+use model::UniqueIdKind;
 use wire::v1;
 
 use super::{
@@ -8,7 +8,7 @@ use super::{
     removal::{Owner, Part},
 };
 use crate::{
-    Merged,
+    Caller, Merged,
     recycle_bin::{entries::any_member, former::former_members, record::KINDS},
     state::{
         entity::Entity,
@@ -19,10 +19,11 @@ use crate::{
 
 pub(crate) fn parts(
     identity: &dyn Merged,
-    account: AccountId,
+    caller: &Caller,
     owner: &Owner,
     parts: &[Part],
 ) -> Vec<v1::BinPart> {
+    let (account, author) = (caller.account, caller.unique_id());
     // A name always counts, because it may also be that of a deleted namesake.
     let addresses = |kind, name: &str| {
         let found = identity.find(account, kind, name.rsplit('/').next().unwrap_or(name));
@@ -45,8 +46,9 @@ pub(crate) fn parts(
         Part::MemberById(user) => vec![link(user.as_str(), MEMBERSHIP.tag(), owner)],
         Part::MembersBut(listed) => {
             let group = owner.parse().ok().map(|id| Entity { account, id });
-            let known = group
-                .and_then(|it| former_members(identity, it, &listed.iter().copied().collect()));
+            let known = group.and_then(|it| {
+                former_members(identity, (it, author), &listed.iter().copied().collect())
+            });
             let users = known.map(|all| all.iter().map(ToString::to_string).collect());
             let users = users.unwrap_or_else(|| vec![any_member(owner)]);
             users.iter().map(|user| link(user, MEMBERSHIP.tag(), owner)).collect()

@@ -1,12 +1,15 @@
-//! Makes a write depend on the markers that a missed removal of its items would claim.
+//! Joins the writes that give an item with the removals that name it: a value follows its item's
+//! markers, and a removal that found the item claims them for each namesake.
 //!
 //! **Invariants.** A write follows a marker only while another node may be unable to name the slot.
 //! Once a name is stable, this node has every transaction that was made without it.
 
+mod claims;
+
 use std::collections::BTreeSet;
 
 use crdt::Write;
-use model::{AccountId, Key, KeyRef, UniqueId, UniqueIdKind, fold};
+use model::{AccountId, Key, KeyRef, Timestamp, UniqueId, UniqueIdKind, fold};
 use wire::{Message, v1};
 
 use super::marker::{self, Address, Item};
@@ -17,14 +20,15 @@ use crate::{
         writes::Writes,
     },
     credentials::api_key,
+    directory,
     facts::{fact::Fact, keys::fact_key},
     iam::{policy::aws::AwsPolicy, service_linked_role::service_in, timed::is_grant_write},
     merge::creation,
     state::{
         entity::{Entity, arn},
         field::{
-            self, ACCESS_KEY, ATTACHMENT, Addressed, DEFAULT_VERSION, Field, MEMBERSHIP, MFA_OWNER,
-            Missed, NAME, PATH,
+            self, ACCESS_KEY, ATTACHMENT, Addressed, DEFAULT_VERSION, EXTERNAL_ID, Field,
+            MEMBERSHIP, MFA_OWNER, Missed, NAME, PATH,
         },
     },
 };
@@ -43,7 +47,11 @@ const BY_ARN: [UniqueIdKind; 4] = [
 const BY_ID: [UniqueIdKind; 3] = [UniqueIdKind::User, UniqueIdKind::Group, UniqueIdKind::Instance];
 
 /// Adds the markers to a command's sorted writes.
-pub(crate) fn follow(identity: &dyn Merged, rules: &CommandRules, writes: &mut Vec<Write>) {
+pub(crate) fn follow(
+    identity: &dyn Merged,
+    (rules, now): (&CommandRules, Timestamp),
+    writes: &mut Vec<Write>,
+) {
     let account = writes.first().and_then(|write| Key::account_of(&write.key));
     let gives = rules.values != Values::Reencrypts;
     let Some(account) = account.filter(|_| gives) else {
@@ -53,7 +61,18 @@ pub(crate) fn follow(identity: &dyn Merged, rules: &CommandRules, writes: &mut V
     let members = given().filter(|(key, _)| Key::tag_of(key) == Some(MEMBERSHIP.tag())).count();
     let (markers, slot) = (BTreeSet::new(), String::new());
     let mut after = After { identity, account, writes, members, markers, slot, renamed: None };
-    given().for_each(|(key, value)| _ = after.look(key, value));
+    // A decision that confirms a name depends on the causes against the call that gave it.
+    let confirms = |&(key, value): &(&[u8], &[u8])| {
+        let mut stored = identity.state().get(key).iter();
+        rules.values == Values::Resolves
+            && field::of(key).addressed() == Some(Addressed::AsRename)
+            && stored.all(|side| side.value.as_deref() == Some(value))
+    };
+    given().filter(|it| !confirms(it)).for_each(|(key, value)| _ = after.look(key, value));
+    // A decision means the entity that it shows, and no namesake.
+    if identity.merges_by_name() && rules.values != Values::Resolves {
+        after.claim_all(now);
+    }
     let markers = after.markers;
     if !markers.is_empty() {
         writes.extend(markers.into_iter().map(|key| Write { key, value: None }));
@@ -170,6 +189,9 @@ impl After<'_> {
         if is_member && is_apart && is_grant_write(key, Some(value)) && self.is_new(target) {
             self.by_name_and_id(owner, &Item::grant_to(target));
         }
+        if is_member && !is_named && self.has_taken_name(target) {
+            self.by_id(owner, &Item::replaced_members());
+        }
         for item in self.links(tag, target) {
             if is_grant_write(key, Some(value)) {
                 self.by_name_and_id(owner, &item.grant());
@@ -216,7 +238,7 @@ impl After<'_> {
         } else if tag == MEMBERSHIP.tag() && self.members > MEMBERS_MAX {
             return vec![Item::many_members()];
         } else {
-            self.texts(&NAME, target).iter().map(|name| fold(name)).collect()
+            self.names(target)
         };
         names.into_iter().map(|name| Item { tag, name }).collect()
     }
@@ -241,11 +263,31 @@ impl After<'_> {
         if self.is_linked(owner) && !field::rules(item.tag).leaves_linked_role() {
             return;
         }
-        let names = match BY_ARN.contains(&kind) {
-            true => self.arns(owner),
-            false => self.texts(&NAME, owner).iter().map(|name| fold(name)).collect(),
+        for name in self.names(owner) {
+            self.add(owner, &Address::Name(kind, name), item);
+        }
+    }
+
+    /// Returns the texts by which callers know an entity.
+    fn names(&self, id: UniqueId) -> Vec<String> {
+        if id.kind().is_some_and(|kind| BY_ARN.contains(&kind)) {
+            return self.arns(id);
+        }
+        let written = self.written(&EXTERNAL_ID, id).map(v1::DirectoryIdentifier::decode);
+        let external = match written {
+            Some(id) => {
+                Vec::from_iter(id.into_iter().map(|it| it.text).filter(|it| !it.is_empty()))
+            }
+            None => directory::external_ids(self.identity, self.entity(id)),
         };
-        names.into_iter().for_each(|name| self.add(owner, &Address::Name(kind, name), item));
+        let external = external.into_iter().map(|id| format!("id {id}"));
+        self.texts(&NAME, id).into_iter().chain(external).map(|name| fold(&name)).collect()
+    }
+
+    /// Returns true if an unsettled call freed the name of a new entity.
+    fn has_taken_name(&self, id: UniqueId) -> bool {
+        let was_vacated = |name: &String| self.identity.doubts().was_vacated(self.entity(id), name);
+        self.is_new(id) && self.texts(&NAME, id).iter().any(was_vacated)
     }
 
     fn add(&mut self, owner: UniqueId, address: &Address, item: &Item) {

@@ -11,7 +11,7 @@ use crate::state::field::{Field, HEAD, MEMBERSHIP};
 #[derive(Clone, Debug)]
 pub(super) enum Address {
     Id(UniqueId),
-    /// A folded name, or the ARN for the kinds that calls name by ARN.
+    /// A folded name, the ARN for the kinds that calls name by ARN, or `id` and an external id.
     Name(UniqueIdKind, String),
 }
 
@@ -39,6 +39,11 @@ impl Item {
     /// The members of a write that adds too many to name each.
     pub(super) fn many_members() -> Self {
         Self::new(&MEMBERSHIP, "*")
+    }
+
+    /// The same, if one of them has taken over a name.
+    pub(super) fn replaced_members() -> Self {
+        Self::new(&MEMBERSHIP, "* replaced")
     }
 
     /// Each permanent member that a write names.

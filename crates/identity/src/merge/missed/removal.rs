@@ -2,7 +2,8 @@
 //!
 //! **Must not know:** the state.
 
-use model::{Key, RoleName, UniqueId, UniqueIdKind, UserName};
+use model::{Arn, Key, RoleName, UniqueId, UniqueIdKind, UserName};
+use wire::v1::ImportMode;
 
 use super::marker::Item;
 use crate::{
@@ -21,13 +22,14 @@ use crate::{
         tag::RemoveTags,
         timed,
     },
+    import::ImportEntity,
     organizations::scp,
     state::{
         entity::Entity,
         field::{
             ACCESS_REQUEST, ATTACHMENT, DELEGATION_DECISION, Field, GUARD_RAIL, GUARD_RAIL_TAG,
-            INLINE_POLICY, INSTANCE_PROFILE_ROLE, MEMBERSHIP, POLICY_VERSION, SERVICE_CREDENTIAL,
-            TAG,
+            INLINE_POLICY, INSTANCE_PROFILE_ROLE, LOGIN_PROFILE, MEMBERSHIP, POLICY_VERSION,
+            SERVICE_CREDENTIAL, TAG,
         },
     },
 };
@@ -144,6 +146,19 @@ pub(crate) fn disabled_user(name: &UserName) -> Option<Removal> {
     disabled(named(name))
 }
 
+/// An update replaces all parts of the entity that has its name.
+pub(crate) fn imported(ImportEntity { entity, mode }: &ImportEntity) -> Option<Removal> {
+    let arn: Arn = entity.arn.parse().ok().filter(|_| *mode == ImportMode::Update)?;
+    let (word, name) = (arn.resource().split_once('/')?.0, arn.resource().rsplit_once('/')?.1);
+    let (kind, action) = match word {
+        "user" => (UniqueIdKind::User, "iam:DetachUserPolicy"),
+        "group" => (UniqueIdKind::Group, "iam:DetachGroupPolicy"),
+        // No other kind can be renamed.
+        _ => return None,
+    };
+    Removal::of(Owner::Named(kind, name.to_owned()), [])?.demanding(action)
+}
+
 pub(crate) fn linked_role(name: &RoleName) -> Option<Removal> {
     marked(named(name), Item::linked_role())
 }
@@ -211,6 +226,10 @@ pub(crate) fn credential<M>(
     id: &str,
 ) -> Option<Removal> {
     marked(user_or_caller(user), Item::new(field, id))
+}
+
+pub(crate) fn password(user: &UserName) -> Option<Removal> {
+    slot(named(user), &LOGIN_PROFILE, "")?.demanding("iam:UpdateLoginProfile")
 }
 
 pub(crate) fn inactive<M>(

@@ -3,13 +3,14 @@
 //! A call that may yet be doubted has removed such an item, or deleted its owner. The revocation
 //! finds nothing, or a new entity with the same name. It therefore repeats the item's tombstone.
 //!
-//! **Invariants.** These writes change nothing that exists at their node. A call that found a
-//! namesake lifts no restriction from the deleted entity.
+//! **Invariants.** These writes change no value that exists at their node, except that a disabling
+//! reaches each user with its name. A call that found a namesake lifts no restriction from the
+//! deleted entity.
 
 use std::collections::BTreeSet;
 
 use crdt::Write;
-use model::{Arn, Key, KeyRef, UniqueId, UniqueIdKind};
+use model::{Arn, Key, KeyRef, UniqueId, UniqueIdKind, fold};
 use policy::ContextValue;
 
 use super::{
@@ -24,20 +25,20 @@ use crate::{
     authz::authorize::{Extra, demand_entity},
     call::rules::CommandRules,
     credentials::{api_key, service_credential::unknown_service},
-    facts::{fact::Fact, keys},
+    directory,
+    facts::{fact::Fact, marker::Marker},
     iam::{
         timed::duration_key,
         user_status::{self, UserStatus},
     },
-    merge::revocations::{access, may_be_undone},
+    merge::revocations::{access, may_be_undone, shared_fate},
     recycle_bin::former::{all_ids, deletions_of_name},
     state::{
         entity::Entity,
         field::{
             self, ACCESS_KEY, ACCESS_KEY_STATUS, Addressed, CREDENTIAL_STATUS, GUARD_RAIL,
-            GUARD_RAIL_EDGE, HEAD, MEMBERSHIP, MFA_OWNER, SESSIONS_REVOKED,
+            GUARD_RAIL_EDGE, HEAD, MEMBERSHIP, MFA_OWNER, NAME, SESSIONS_REVOKED,
         },
-        index::call_kind::CallKind,
     },
 };
 
@@ -53,31 +54,33 @@ enum Among {
     Deleted,
 }
 
-/// Extends the sorted writes of a successful removal to the deleted entities with its names.
+/// Returns the writes that extend a successful removal to the other entities with its names.
 pub(crate) fn reach_namesakes(
     identity: &dyn Merged,
     ctx: &Ctx<'_>,
-    (rules, removal): (&CommandRules, impl FnOnce() -> Option<Removal>),
-    writes: &mut Vec<Write>,
-) {
-    let has_namesakes = !identity.index().crowded().is_empty();
-    let Some(removal) = has_namesakes.then(removal).flatten() else { return };
+    (rules, removal): (&CommandRules, Option<Removal>),
+) -> Vec<Write> {
+    let Some(removal) = removal else { return Vec::new() };
     let mut missed = Missed::new(identity, ctx, rules, &removal);
     let live = identity.without_copying(|| {
         missed.named(&removal.owner, Among::Living).find(|it| identity.may_exist(*it))
     });
-    // A replacement that removes no member succeeds without the permission to remove one.
-    let is_list = removal.parts.iter().any(|part| matches!(part, Part::MembersBut(_)));
-    let live = live.filter(|it| {
-        !is_list || demand_entity(identity, ctx, &missed.action, *it, Vec::new()).is_ok()
-    });
-    missed.remove_returning(&removal, live);
+    if !identity.index().crowded().is_empty() {
+        // A replacement that removes no member succeeds without the permission to remove one.
+        let is_list = removal.parts.iter().any(|part| matches!(part, Part::MembersBut(_)));
+        let live = live.filter(|it| {
+            !is_list || demand_entity(identity, ctx, &missed.action, *it, Vec::new()).is_ok()
+        });
+        missed.remove_returning(&removal, live);
+    }
+    identity.without_copying(|| missed.disable_doubles(&removal, live));
+    missed.repeat_renames(&removal);
     let lifts = |Write { key, value }: &Write| {
         let mut former = identity.state().get(key).iter().chain(identity.doubts().gone(key));
         let slot = Key::from_bytes(key).ok().filter(|_| value.is_none());
         slot.is_some_and(|it| former.any(|old| access::limits(identity, &it, old.value.as_deref())))
     };
-    keys::add(writes, missed.writes.finish().into_iter().filter(|it| !lifts(it)).collect());
+    missed.writes.finish().into_iter().filter(|it| !lifts(it)).collect()
 }
 
 /// Returns true if a removal by name may skip this deleted entity, so that `reject` must not bring
@@ -91,6 +94,13 @@ pub(crate) fn may_return(identity: &dyn Merged, call: (&Caller, &str), key: &[u8
     let sides = identity.without_copying(|| identity.slot(key));
     sides.iter().all(|side| side.value.is_none())
         && sides.iter().any(|side| may_be_undone(identity, call, side))
+}
+
+/// The same for a call that names the item. Even its author's equal call may be undone alone.
+fn is_unstable_removal(identity: &dyn Merged, key: &[u8]) -> bool {
+    let sides = identity.without_copying(|| identity.slot(key));
+    sides.iter().all(|side| side.value.is_none())
+        && sides.iter().any(|side| !identity.doubts().is_stable(&side.dot))
 }
 
 /// Returns the MFA devices that may return to a user.
@@ -125,6 +135,7 @@ impl<'a> Missed<'a> {
     /// `live` is the owner that the node has, on which the command has authorized its caller.
     pub(crate) fn remove_returning(&mut self, removal: &Removal, live: Option<Entity>) {
         let mut others = self.deleted(&removal.owner);
+        others.extend(self.by_name(&removal.owner).iter().flat_map(|it| self.deleted(it)));
         let mut keys = Extra::from_iter(unknown_service(&self.action));
         for part in &removal.parts {
             if let Part::Link(Target::Policy(arn)) | Part::Grant(Target::Policy(arn)) = part {
@@ -152,6 +163,91 @@ impl<'a> Missed<'a> {
         }
     }
 
+    /// Disables the other existing users with the user's name. A directory spares those that have
+    /// another external id.
+    fn disable_doubles(
+        &mut self,
+        Removal { owner, offboards, .. }: &Removal,
+        live: Option<Entity>,
+    ) {
+        let (Self { identity, ctx, .. }, Some((user, offboards))) = (&*self, live.zip(*offboards))
+        else {
+            return;
+        };
+        let (identity, ctx) = (*identity, *ctx);
+        // Only a directory names a user by id. An administrator may be deleting a duplicate.
+        let by_directory = matches!(owner, Owner::Id(_)) && ctx.caller.console().is_none();
+        if user.id.kind() != Some(UniqueIdKind::User)
+            || offboards == Offboarding::Deletes && !by_directory
+        {
+            return;
+        }
+        let ids = if by_directory { directory::external_ids(identity, user) } else { Vec::new() };
+        let name = Owner::Named(UniqueIdKind::User, identity.face(user).name);
+        let may_be_same_person = |it: &Entity| {
+            let own = directory::external_ids(identity, *it);
+            ids.is_empty() || own.is_empty() || own.iter().any(|id| ids.contains(id))
+        };
+        let named = self.named(if by_directory { &name } else { owner }, Among::Living);
+        let write =
+            if by_directory { user_status::write_for_directory } else { user_status::write };
+        for other in
+            named.filter(may_be_same_person).filter(|it| *it != user && identity.may_exist(*it))
+        {
+            if demand_entity(identity, ctx, &self.action, other, Extra::new()).is_ok() {
+                write(&mut self.writes, identity, other, UserStatus::Disabled, ctx.now);
+            }
+        }
+    }
+
+    /// Copies the name of each entity that an unstable rename took away from a name in the call.
+    /// The copy is doubted with the rename, and the entity then counts as missed.
+    pub(crate) fn repeat_renames(&mut self, Removal { owner, parts, .. }: &Removal) {
+        let (identity, account) = (self.identity, self.ctx.caller.account);
+        let targets = parts.iter().filter_map(|part| match part {
+            Part::Link(Target::Member(name)) | Part::Grant(Target::Member(name)) => {
+                Some((UniqueIdKind::User, name.as_str(), false))
+            }
+            _ => None,
+        });
+        let by_name = self.by_name(owner);
+        let own = match by_name.as_ref().unwrap_or(owner) {
+            Owner::Named(kind, name) => Some((*kind, &**name, true)),
+            Owner::Account
+            | Owner::Caller
+            | Owner::Arn(..)
+            | Owner::Id(_)
+            | Owner::Scp(_)
+            | Owner::Unnamed(_)
+            | Owner::Requester => None,
+        };
+        for (kind, name, is_owner) in
+            own.into_iter().chain(targets).filter(|_| identity.merges_by_name())
+        {
+            // Only the kind of this id matters.
+            let any = UniqueId::generate(kind, self.ctx.entropy, "any");
+            let Some(marker) = Marker::FreedName(account, any, name).id() else { continue };
+            for key in identity.doubts().renamed_from(marker, NAMESAKES_MAX) {
+                let Ok(KeyRef { id, .. }) = KeyRef::from_bytes(key) else { continue };
+                let entity = Entity { account, id };
+                let has_left = identity.without_copying(|| {
+                    let names = identity.read(&NAME, entity);
+                    identity.may_exist(entity)
+                        && names.must().is_some_and(|it| fold(&it.text) != fold(name))
+                        && identity.slot(key).iter().any(|it| !identity.doubts().is_stable(&it.dot))
+                });
+                let is_allowed = || {
+                    !is_owner
+                        || demand_entity(identity, self.ctx, &self.action, entity, Extra::new())
+                            .is_ok()
+                };
+                if has_left && is_allowed() {
+                    self.writes.reassert_of(identity, &NAME, id, "");
+                }
+            }
+        }
+    }
+
     fn repeat_part(&mut self, owner: Entity, part: &Part) {
         let Self { identity, ctx, .. } = *self;
         match part {
@@ -168,7 +264,9 @@ impl<'a> Missed<'a> {
                 }
             }
             Part::MemberById(user) => {
-                for id in all_ids(identity, Entity { id: *user, ..owner }) {
+                let namesakes = self.by_name(&Owner::Id(*user)).map(|it| self.deleted(&it));
+                let namesakes = namesakes.into_iter().flatten().map(|it| it.id);
+                for id in namesakes.chain(all_ids(identity, Entity { id: *user, ..owner })) {
                     self.repeat(id, MEMBERSHIP.tag(), owner.id.as_str());
                 }
             }
@@ -244,16 +342,27 @@ impl<'a> Missed<'a> {
     /// Writes a slot's tombstone again if its value may return, and then returns true.
     fn repeat(&mut self, id: UniqueId, tag: u16, qualifier: &str) -> bool {
         let key = Key::new(self.ctx.caller.account, id, tag, qualifier);
-        let may_return = may_return(self.identity, self.call(), &key.to_bytes());
+        let may_return = is_unstable_removal(self.identity, &key.to_bytes());
         if may_return {
             self.writes.put_bytes(&key, None);
         }
         may_return
     }
 
+    /// Returns the name of an existing entity that a directory named by id.
+    fn by_name(&self, owner: &Owner) -> Option<Owner> {
+        let (&Owner::Id(id), identity) = (owner, self.identity) else { return None };
+        let (entity, kind) = (Entity { account: self.ctx.caller.account, id }, id.kind()?);
+        identity.without_copying(|| {
+            let counts = matches!(kind, UniqueIdKind::User | UniqueIdKind::Group);
+            (counts && identity.may_exist(entity))
+                .then(|| Owner::Named(kind, identity.face(entity).name))
+        })
+    }
+
     /// Returns the entities that a call can mean, and whose deletion may be undone.
     fn deleted(&self, owner: &Owner) -> Vec<Entity> {
-        let may_return = |it: &Entity| may_return(self.identity, self.call(), &HEAD.key_array(*it));
+        let may_return = |it: &Entity| is_unstable_removal(self.identity, &HEAD.key_array(*it));
         let mut seen = BTreeSet::new();
         let all = self.named(owner, Among::Deleted).filter(|it| seen.insert(it.id));
         let is_due = |(at, it): &(usize, Entity)| {
@@ -265,16 +374,14 @@ impl<'a> Missed<'a> {
     /// Returns the entities with the name in a call.
     fn named(&self, owner: &Owner, among: Among) -> impl Iterator<Item = Entity> + use<'a> {
         let (identity, account) = (self.identity, self.ctx.caller.account);
-        let (caller, action) = self.call();
+        let call = self.call();
         let named = |kind: UniqueIdKind, name: &str| -> Box<dyn Iterator<Item = UniqueId>> {
             let name = NameKey::new(account, kind, name);
             match among {
                 Among::Living => Box::new(identity.index().living(&name)),
-                Among::Deleted => Box::new(
-                    identity
-                        .index()
-                        .deleted_by_others(&name, CallKind::new(caller.author(), action)),
-                ),
+                Among::Deleted => {
+                    Box::new(identity.index().deleted_by_others(&name, shared_fate(identity, call)))
+                }
             }
         };
         let ids = match owner {

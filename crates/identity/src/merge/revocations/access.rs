@@ -31,6 +31,11 @@ pub(crate) fn allows(identity: &dyn Merged, key: &Key, value: Option<&[u8]>) -> 
     value.is_some_and(|value| may_have(identity, key, value, Effect::Allow))
 }
 
+/// Returns false only for a mere restriction. A group without policies may get some.
+pub(crate) fn may_grant(identity: &dyn Merged, key: &Key, value: Option<&[u8]>) -> bool {
+    allows(identity, key, value) || value.is_some() && !limits(identity, key, value)
+}
+
 pub(crate) fn limits(identity: &dyn Merged, key: &Key, value: Option<&[u8]>) -> bool {
     value.is_some_and(|value| may_have(identity, key, value, Effect::Deny))
 }

@@ -43,7 +43,10 @@ pub(in crate::merge) fn declare(
     };
     let is_item = |it: &&Write| ConflictKind::of(field::of(&it.key).tag) != ConflictKind::Unknown;
     let repeats = |write: &&Write| {
-        equal(write).any(|side| may_be_undone(identity, (caller, rules.name), side))
+        equal(write).any(|side| match write.value {
+            None => !identity.doubts().is_stable(&side.dot),
+            Some(_) => may_be_undone(identity, (caller, rules.name), side),
+        })
     };
     let repeated = writes.iter().filter(is_item).filter(repeats).filter(|write| is_sent(write));
     let fields = repeated.filter_map(|it| Key::account_of(&it.key).zip(Key::tag_of(&it.key)));

@@ -1,12 +1,13 @@
 //! Finds the value that `reject` gives a slot.
 //!
 //! **Invariants.** The value gives no more access than the state without the doubted calls, and no
-//! more than any valid caller's write. If no side is such a value, the conflict stays open.
+//! more than the write of any caller that was not certainly revoked. If no side is such a value,
+//! or if it is that of a caller which may have been revoked, the conflict stays open.
 
-use crdt::{Sibling, Value};
+use crdt::{Dot, Sibling, Value};
 use model::{Key, UniqueIdKind};
 use policy::Effect;
-use wire::transaction::Meta;
+use wire::{Message as _, transaction::Meta, v1};
 
 use super::{
     doubted,
@@ -15,19 +16,24 @@ use super::{
 use crate::{
     ConflictKind, Merged, NameKey,
     command::repeated_grant::without_grant,
+    console::link,
     merge::{missed::returning::may_skip, revocations::access},
-    recycle_bin::former,
+    recycle_bin::{entries::Bin, former},
     resolution::{
         consequences,
         ways::{self, Slot},
     },
     state::{
         entity::Entity,
-        field::{self, HEAD},
+        field::{self, HEAD, LOGIN_PROFILE, NAME},
     },
 };
 
 const VALID_CHANGE: &str = "a valid caller changed this item too: resolve this conflict by itself";
+const CANNOT_TELL: &str = "a call restricted this item, and Writ cannot tell whether its caller \
+    was revoked: keep the calls, or resolve this conflict by itself";
+const REMOVED_BY_NAME: &str = "a removal used one of this entity's names, and would be lost: \
+    repeat the removal, and then keep the rename";
 const STILL_DENIES: &str =
     "its deletion would lift a Deny that a valid call gave: resolve this conflict by itself";
 const REPLACED: &str = "a valid call restricted the newer entity of this name, and the older one \
@@ -47,7 +53,21 @@ pub(super) fn value(identity: &dyn Merged, key: &Key) -> Result<Option<Value>, &
             return Err(OFTEN_DELETED);
         }
     }
-    narrowest(identity, key)
+    let entity = Entity { account: key.account, id: key.id };
+    if key.field.tag == NAME.tag() && identity.narrow(&HEAD, entity).is_some() {
+        let mut removals = Bin::new(identity, key.account).against_rename(key.id).into_iter();
+        if removals.any(|dot| !identity.doubts().is_revoked(identity.contents(), &dot)) {
+            return Err(REMOVED_BY_NAME);
+        }
+    }
+    Ok(narrowest(identity, key)?.filter(|value| !is_used_link(identity, key, value)))
+}
+
+/// Returns true for a sign-in link that may have set a password. No link works twice.
+fn is_used_link(identity: &dyn Merged, key: &Key, value: &[u8]) -> bool {
+    key.field.tag == LOGIN_PROFILE.tag()
+        && v1::LoginProfile::decode(value).is_ok_and(|it| it.link.is_some())
+        && doubted(identity, key).any(|(side, _)| link::holder(&side.meta.call.action).is_some())
 }
 
 fn is_deleted(identity: &dyn Merged, entity: Entity) -> bool {
@@ -93,8 +113,24 @@ fn is_restricted(identity: &dyn Merged, new: Entity, old: Entity) -> bool {
 
 /// Returns the side that gives no more access than any other.
 fn narrowest(identity: &dyn Merged, key: &Key) -> Result<Option<Value>, &'static str> {
+    let certain =
+        last_writes(identity, key, |dot| identity.doubts().is_authorized(identity.contents(), dot));
+    let value = narrowest_of(identity, key, certain)?;
+    let is_lifted = |side: &&Sibling<Meta>| {
+        side.value != value
+            && !identity.doubts().is_authorized(identity.contents(), &side.dot)
+            && access::widens(identity, key, [side.value.as_deref(), value.as_deref()])
+    };
+    if valid(identity, key).iter().any(is_lifted) { Err(CANNOT_TELL) } else { Ok(value) }
+}
+
+/// `valid` has the doubted sides of the callers that no call revoked.
+fn narrowest_of(
+    identity: &dyn Merged,
+    key: &Key,
+    mut valid: Vec<&Sibling<Meta>>,
+) -> Result<Option<Value>, &'static str> {
     let before = agreed(sound(identity, key))?.flatten();
-    let mut valid = valid(identity, key);
     if before.is_none()
         && let Some(side) = valid.iter().find(|it| is_only_deactivated(identity, key, it))
     {
@@ -123,13 +159,19 @@ fn narrowest(identity: &dyn Merged, key: &Key) -> Result<Option<Value>, &'static
     Ok(value.clone())
 }
 
-/// Returns each node's last doubted write to a slot by a valid caller.
+/// Returns each node's last doubted write to a slot by a caller that may be valid.
 fn valid<'a>(identity: &'a dyn Merged, key: &Key) -> Vec<&'a Sibling<Meta>> {
+    last_writes(identity, key, |dot| !identity.doubts().is_revoked(identity.contents(), dot))
+}
+
+fn last_writes<'a>(
+    identity: &'a dyn Merged,
+    key: &Key,
+    counts: impl Fn(&Dot) -> bool,
+) -> Vec<&'a Sibling<Meta>> {
     let mut found: Vec<&Sibling<Meta>> = Vec::new();
     for (side, _) in Vec::from_iter(doubted(identity, key)).into_iter().rev() {
-        if found.last().is_none_or(|later| later.dot.actor != side.dot.actor)
-            && identity.doubts().is_authorized(identity.contents(), &side.dot)
-        {
+        if found.last().is_none_or(|later| later.dot.actor != side.dot.actor) && counts(&side.dot) {
             found.push(side);
         }
     }

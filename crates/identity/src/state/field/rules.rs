@@ -237,6 +237,8 @@ pub(crate) enum Safe {
     FirstWithoutDeny,
     /// The status `Active`.
     Activation,
+    /// SAML metadata that keeps each key of the document before it.
+    FurtherKeys,
     Removal,
 }
 

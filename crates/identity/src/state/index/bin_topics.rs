@@ -43,7 +43,10 @@ pub(crate) fn topics(account: AccountId, value: &[u8]) -> BTreeSet<UniqueId> {
     let deleted = kind.filter(|_| is_deletion(entry.cause())).map(|it| by_name(it, &entry.arn));
     let parts = entry.parts.iter();
     let named = parts.flat_map(|it| [(Topic::Holder, &it.holder), (Topic::Target, &it.target)]);
+    let has_part = |id: &String| entry.parts.iter().any(|it| it.holder == *id);
+    let topic = |id| if has_part(id) { Topic::Holder } else { Topic::Target };
     let named = named
+        .chain(entry.names.iter().map(|it| (topic(&it.id), &it.name)))
         .chain([(Topic::Life, &entry.entity), (Topic::Successor, &entry.successor)])
         .chain(deleted.iter().map(|name| (Topic::Life, name)))
         .filter(|(_, it)| !it.is_empty());
@@ -53,6 +56,11 @@ pub(crate) fn topics(account: AccountId, value: &[u8]) -> BTreeSet<UniqueId> {
 /// Returns the address of an entity for a node that has only its name or ARN.
 pub(crate) fn by_name(kind: UniqueIdKind, name: &str) -> String {
     format!("{} {}", kind.prefix(), fold(name_in(name)))
+}
+
+/// Returns the address of a user or group by the id that its directory gave it.
+pub(crate) fn by_external_id(kind: UniqueIdKind, id: &str) -> String {
+    format!("{}={}", kind.prefix(), fold(id))
 }
 
 pub(crate) fn is_deletion(cause: BinCause) -> bool {

@@ -7,7 +7,7 @@ use wire::transaction::Meta;
 /// Ends the action that a missed removal's transaction stores.
 pub(crate) const NOT_FOUND: &str = " (not found)";
 
-/// An author and an action. A doubt about one such call also concerns the later ones.
+/// An author and an action. A doubt about one such call mostly concerns the later ones too.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct CallKind(Author, Box<str>);
 

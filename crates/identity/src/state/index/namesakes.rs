@@ -84,10 +84,10 @@ impl Index {
     pub(crate) fn deleted_by_others(
         &self,
         name: &NameKey,
-        own: CallKind,
+        own: Option<CallKind>,
     ) -> impl Iterator<Item = UniqueId> + use<'_> {
         let (alone, name) = (self.names.get(name).filter(|all| !all.is_crowded()), name.clone());
-        let (own, all) = (Fate::Deleted(own), &self.namesakes.by_fate);
+        let (own, all) = (own.map_or(Fate::Living, Fate::Deleted), &self.namesakes.by_fate);
         let all = all.range((name.clone(), Fate::Living)..).take_while(move |it| it.0.0 == name);
         let others = all.filter(move |((_, fate), _)| *fate != Fate::Living && *fate != own);
         others.map(|(_, ids)| ids).chain(alone).flat_map(SmallSet::iter).copied()

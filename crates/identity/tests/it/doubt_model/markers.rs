@@ -78,7 +78,9 @@ pub(super) fn collide(one: &Tx, other: &Tx) -> bool {
             && tx.writes.keys().all(|key| tx.changes.get(&key.id) == Some(&true))
     };
     (one.writes.iter().any(differs) || one.changes.keys().any(is_taken) && ours.ne(theirs))
-        && [one, other].iter().all(|tx| !tx.is_reencryption && !deactivates(tx))
+        && [one, other]
+            .iter()
+            .all(|tx| !tx.is_reencryption && !deactivates(tx) && !super::is_hold(tx))
 }
 
 /// Returns true if the caller sent this value itself, so that it is no copy of an equal one.
@@ -112,6 +114,7 @@ impl Markers {
             "INSTANCE_KEY" | "POLICY_VERSION" | "SERVICE_CREDENTIAL" => is_first,
             "DELEGATION_TOKEN" | "OIDC_CLIENT_ID" | "SAML_PRIVATE_KEY" => is_set,
             "ACCESS_KEY_STATUS" | "CREDENTIAL_STATUS" => text(value).as_deref() == Some("Active"),
+            "SAML_METADATA" => decode(value).is_some_and(|it: v1::SamlMetadata| it.only_adds),
             "USER_DISABLED" | "FULL_ACCESS_DETACHED" => !is_set,
             "GUARD_RAIL" => is_first || !is_set,
             "INLINE_POLICY" if is_first => {
@@ -248,7 +251,7 @@ impl Markers {
             Fact::Follows(value) => self.need(Exclusive(id, value)),
             Fact::Releases(value) => self.change(true, Exclusive(id, value), false),
             Fact::Overrules(value) => self.change(true, Exclusive(id, value), true),
-            Fact::Misses(item) => self.change(true, Missed(item), false),
+            Fact::Misses(item) => self.change(true, Missed(item.split(' ').next().unwrap()), false),
             Fact::Clears => self.change(true, Cleared(id), false),
             Fact::Replaces => self.change(true, Import(id), false),
             Fact::AddsMfa => self.change(true, NewMfa(id), true),

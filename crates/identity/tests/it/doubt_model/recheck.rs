@@ -239,9 +239,10 @@ impl<'a> Outlook<'a> {
     fn has_changed(self, key: &Key) -> bool {
         let inputs = Self { before: self.tx.past, ..self };
         let serves = |new: &Option<Value>| {
-            inputs.certain(key).iter().any(|old| {
-                new == old || observe::serves_as(key.field.tag, new.as_ref(), old.as_ref())
-            })
+            observe::admits(&self.record().trusts, &key.to_bytes(), new.as_ref())
+                || inputs.certain(key).iter().any(|old| {
+                    new == old || observe::serves_as(key.field.tag, new.as_ref(), old.as_ref())
+                })
         };
         !inputs.values(key).iter().all(serves) || inputs.is_contested(|it| it == key)
     }
@@ -274,7 +275,16 @@ impl<'a> Outlook<'a> {
         let (model, all) = (self.model, self.maybe | self.tx.past);
         let mut causes =
             self.latest(key).flat_map(|tx| model.causes(all, |by| model.doubts_write(by, tx, key)));
-        model.has_missed(all) && causes.any(|cause| model.has_missed(cause))
+        // A removal by a former name repeats the new one, and applies once that is doubted.
+        let is_by_former_name = |tx: &Tx| {
+            tx.is_missed_removal
+                && is(key, "NAME")
+                && tx.writes[key].is_some()
+                && self.doubts(tx, key)
+        };
+        model.has_missed(all)
+            && (self.latest(key).any(is_by_former_name)
+                || causes.any(|cause| model.has_missed(cause)))
     }
 
     /// The origin has already acted on its own knowledge of the transactions that it had seen.

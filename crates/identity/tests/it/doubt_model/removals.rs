@@ -19,8 +19,12 @@ pub(super) fn may_follow(model: &Model, by: Set, (tx, giver): (&Tx, &Tx), owner:
     let Some(record) = tx.record.as_ref().filter(|_| giver.record.is_some()) else { return true };
     let before = tx.past | giver.past | giver.bit;
     let outlook = Outlook { model, tx, before, maybe: 0, is_mirrored: false };
-    let mut requests =
-        record.decisions.iter().filter(|it| observe::Probe::of(&it.action).is_none());
+    // A successful removal can have needed permissions on other kinds of entity.
+    let is_alike = |it: &Decision| {
+        it.target.as_ref().is_some_and(|it| entity(it.account, &it.id).1.kind() == owner.id.kind())
+    };
+    let requests = record.decisions.iter().filter(|it| observe::Probe::of(&it.action).is_none());
+    let mut requests = requests.filter(|it| tx.is_missed_removal || is_alike(it));
     if !tx.declares(Fact::WhileValid) {
         return !requests
             .any(|it| outlook.is_locked_out(it) || outlook.denies(&outlook.about(it, owner)));

@@ -2,9 +2,9 @@
 
 use identity::{
     Error, Identity, Page,
-    sts::web_identity::bearer::Mapping,
     analysis::DecisionPreview,
     resolution::cause::{self, Decision},
+    sts::web_identity::bearer::Mapping,
 };
 use model::{Timestamp, UniqueIdKind};
 use policy::analysis::Analyzer;
@@ -181,7 +181,8 @@ fn a_disabling_reaches_the_user_that_lost_the_name() {
     let ids = Vec::from_iter(race.operations.iter().filter_map(|it| it.naming.made));
     let mut node = Node { identity, log: Vec::new(), seen: 0 };
     world.operate((0, &mut node), (&[], &[]), "DisableUser eve", 1_000).unwrap();
-    let is_disabled = |id: &_| identity::import::is_disabled(&node.identity, world.root.account, *id);
+    let is_disabled =
+        |id: &_| identity::import::is_disabled(&node.identity, world.root.account, *id);
     assert_eq!(Vec::from_iter(ids.iter().map(is_disabled)), [true, true]);
 }
 

@@ -107,7 +107,7 @@ pub(super) fn doubted(race: &Race) -> u64 {
 fn names_item_of(race: &Race, remover: &Operation, other: &Operation) -> bool {
     let keys = |it| writes(race, it).map(|write| KeyRef::from_bytes(&write.key).unwrap());
     keys(remover).any(|own| {
-        let missed = own.qualifier.strip_prefix("misses ");
+        let missed = own.qualifier.strip_prefix("misses ").and_then(|it| it.split(' ').next());
         keys(other).any(|its| {
             missed.is_some()
                 && its.qualifier.strip_prefix("unless missed ").and_then(|it| it.split(' ').next())

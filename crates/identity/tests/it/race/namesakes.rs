@@ -40,7 +40,8 @@ struct Subject {
     moves: &'static [&'static str],
 }
 
-const MEMBER: &str = "PutGroupPolicy g i allow:s3:*; AddUserToGroup g bob; ScimUpdateUser bob - id:x";
+const MEMBER: &str =
+    "PutGroupPolicy g i allow:s3:*; AddUserToGroup g bob; ScimUpdateUser bob - id:x";
 const SUBJECTS: [Subject; 4] = [
     Subject {
         setup: MEMBER,
@@ -106,7 +107,8 @@ const SUBJECTS: [Subject; 4] = [
 #[test]
 fn repeating_a_revocation_by_its_names_takes_no_access_away() {
     let count = std::env::var("WRIT_STORIES").ok();
-    let count = count.map_or(STORIES, |it| if it == "all" { usize::MAX } else { it.parse().unwrap() });
+    let count =
+        count.map_or(STORIES, |it| if it == "all" { usize::MAX } else { it.parse().unwrap() });
     let mut world = World::new();
     world.operations_max = 14;
     let (mut total, mut failures) = (0, BTreeMap::<_, Vec<_>>::new());
@@ -133,9 +135,9 @@ fn repeating_a_revocation_by_its_names_takes_no_access_away() {
 impl Subject {
     /// Returns each plan with its revocation.
     fn stories(&self, world: &World) -> Vec<(String, &'static str)> {
-        let (mut stories, mut open) = (Vec::new(), vec![Vec::new()]);
+        let (mut stories, mut open) = (Vec::new(), vec![Vec::<&str>::new()]);
         while let Some(earlier) = open.pop() {
-            for next in self.moves.iter().filter(|it| earlier.last() != Some(it)) {
+            for next in self.moves.iter().filter(|it| earlier.last() != Some(*it)) {
                 let moves = [earlier.as_slice(), &[*next]].concat();
                 let plan = self.plan(moves.iter().map(|calls| at_b(calls)));
                 let race = world.race(&plan.parse().unwrap());
@@ -144,7 +146,8 @@ impl Subject {
                     continue;
                 }
                 let is_back = self.is_allowed(world, &race.merged);
-                let reject = format!("c DeleteAccessKey adm key2; a {HEAL}; a Reject *; a Reject *");
+                let reject =
+                    format!("c DeleteAccessKey adm key2; a {HEAL}; a Reject *; a Reject *");
                 let endings = [is_back.then(String::new), (moves.len() < 3).then_some(reject)];
                 for ending in endings.iter().flatten() {
                     stories.extend(self.with_revocations(&moves, ending));
@@ -160,7 +163,8 @@ impl Subject {
         for at in 0..=moves.len() {
             for &revocation in self.revocations {
                 // Garbage collection would end the race of the revoked author.
-                let settle = if ending.is_empty() { format!("a {SETTLE}") } else { "a<b".to_owned() };
+                let settle =
+                    if ending.is_empty() { format!("a {SETTLE}") } else { "a<b".to_owned() };
                 let inserts = [
                     format!("{settle}; b sub!{revocation}; {settle}"),
                     format!("a<b; a sub!{revocation}"),
@@ -190,8 +194,11 @@ impl Subject {
         if later.any(|it| is_grant(&it.text)) || !self.is_allowed(world, &race.merged) {
             return false;
         }
-        // Only a call that found the user can mean its external id.
-        let by_id = (!race.operations[at].is_missed).then(|| revocation.replace("bob", "eve"));
+        // A call means the external id of the user that it found, unless it had a choice.
+        let own = &race.operations[at];
+        let mut calls = race.operations.iter().enumerate();
+        let had_choice = calls.any(|(at, it)| own.seen >> at & 1 == 1 && it.text.contains("eve"));
+        let by_id = (!own.is_missed && !had_choice).then(|| revocation.replace("bob", "eve"));
         by_id.into_iter().chain([revocation.to_owned()]).any(|call| {
             let mut node = Node { identity: race.merged.clone(), log: Vec::new(), seen: 0 };
             world.operate((0, &mut node), (&[], &[]), &call, 1_000);
@@ -207,7 +214,8 @@ impl Subject {
                 resource: "*".to_owned(),
                 context: Vec::new(),
             };
-            let decided = check(identity, &world.accounts, Timestamp::from_secs(BEGIN_SECS), &request);
+            let decided =
+                check(identity, &world.accounts, Timestamp::from_secs(BEGIN_SECS), &request);
             decided.is_ok_and(|it| it.verdict == Verdict::Allow)
         })
     }

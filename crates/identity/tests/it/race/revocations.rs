@@ -9,21 +9,20 @@
 //! lost if its entity has any access.
 //!
 //! A decision may lose a call in two cases. It overrode the call, which the preview listed as a
-//! cause or a side. Or it had the call, whose own caller was concurrently revoked. Where a node
-//! cannot tell that, any doubt counts.
+//! cause or a side. Or it had the call, whose own caller some order refuses.
 //!
 //! Some grants refuse a request as a side effect, as a first MFA device does. They are no
 //! revocations, so a rejection may undo those that it listed.
 
 use std::collections::BTreeSet;
 
-use identity::{Principal, resolution::cause::Decision};
+use identity::resolution::cause::Decision;
 use wire::v1::CauseCall;
 
 use super::{
     answers::{Bits, Subjects},
     harmless,
-    nodes::{Operation, Race},
+    nodes::Race,
     plan::Plan,
     serial::{Content, Next, Orders, Serial},
     words::Word,
@@ -39,7 +38,7 @@ pub(super) fn lost(
     serial: &Serial,
     allowed: Bits,
 ) -> Option<(usize, Bits)> {
-    let (excused, listed) = excuses(plan, race, serial);
+    let (excused, listed) = excuses(race, serial);
     // A help desk's link stops at a promotion. Half of a rejected import can end that promotion.
     let is_demoted = plan.to_string().contains("lim!CreateSignInLink")
         && listed & with_word(race, &["ImportUser"]) != 0;
@@ -71,9 +70,8 @@ pub(super) fn lost(
 }
 
 /// Returns the operations that the decisions may lose, and those that their previews listed.
-fn excuses(plan: &Plan, race: &Race, serial: &Serial) -> (u64, u64) {
-    let (mut excused, mut listed, all) = (0, 0, &race.operations);
-    let uncertain = bits(race, |at| is_uncertain(plan, &all[at]));
+fn excuses(race: &Race, serial: &Serial) -> (u64, u64) {
+    let (mut excused, mut listed) = (0, 0);
     // A second user with an external id makes that id ambiguous.
     let takes_id = with_word(race, &["ScimCreateUser"]) & with_word(race, &[" id:"]);
     for preview in &race.previews {
@@ -87,10 +85,7 @@ fn excuses(plan: &Plan, race: &Race, serial: &Serial) -> (u64, u64) {
             Decision::Side(_) => changes | overwritten(race, changes) | decided,
             _ => doubted & (with_word(race, &GRANTS) | takes_id),
         };
-        // The same caller's repetition finds nothing, so no preview lists it.
-        let repeated =
-            bits(race, |at| doubted & bits(race, |it| all[it].text == all[at].text) != 0);
-        excused |= overridden | (serial.unauthorized | repeated & uncertain) & preview.seen;
+        excused |= overridden | serial.unauthorized & preview.seen;
         excused |= doubted & ordered_by_a_client(race, changes);
         listed |= doubted;
     }
@@ -111,15 +106,6 @@ fn ordered_by_a_client(race: &Race, changes: u64) -> u64 {
 
 fn with_word(race: &Race, words: &[&str]) -> u64 {
     bits(race, |at| words.iter().any(|word| race.operations[at].text.contains(word)))
-}
-
-/// Returns true for the callers under "Where the rule cannot tell" in `doubted-writes.md`: a session
-/// without a recorded issue, and a caller whose permission has conditions.
-fn is_uncertain(plan: &Plan, call: &Operation) -> bool {
-    let text = plan.to_string();
-    matches!(call.caller.principal, Principal::Role(_)) && call.issuer.is_none()
-        || call.text.contains("lim!")
-        || ["WritHelpDesk", "tagged:iam", "allowon:"].iter().any(|word| text.contains(word))
 }
 
 /// Returns the operations that these sides had replaced. A side stands for them in a preview.

@@ -11,12 +11,13 @@ use identity::{
     credentials::instance::InstanceRefusal, iam::timed::GrantFault,
 };
 use model::{Key, KeyRef, Timestamp, UniqueId, UniqueIdKind};
+use wire::v1::ImportMode;
 
 use super::{
     answers::{Bits, Subjects},
     held::Held,
     nodes::{Holders, Operation, Race},
-    words::{Names, Word},
+    words::Names,
     world::{Attempt, BEFORE, World},
 };
 use crate::parse::Call;
@@ -209,7 +210,7 @@ impl<'a> Orders<'a> {
         let next = match attempted {
             // The machine gets another role, which is not the session that the history uses.
             Ok(attempt) if is_other_session(&attempt, operation) => Next::Refused,
-            Ok(_) if self.uses_former_name(names, operation) => Next::Refused,
+            Ok(_) if self.is_released_hold(at) => Next::Done(content),
             Ok(attempt) => {
                 let read = super::undelete::comparable(self.race, &attempt.writes);
                 let then = content_after(content, identity, &read).wrapping_add(session_facts(
@@ -314,22 +315,18 @@ impl<'a> Orders<'a> {
             })
     }
 
-    /// Returns true if a call names an entity only because this order refused a rename that the
-    /// call's node had seen. At that node, the name meant no entity.
-    fn uses_former_name(&self, names: &Names, operation: &Operation) -> bool {
-        let is_used = |name: &String| {
-            operation.words.iter().any(|word| matches!(word, Word::Text(text) if text == name))
+    /// Returns true for a hold that its own caller's update has removed. The two are one command.
+    fn is_released_hold(&self, at: usize) -> bool {
+        let all = &self.race.operations;
+        let import = |it: &'a Operation| match &it.call {
+            Call::Command(Command::ImportEntity(own)) => {
+                Some((own.mode, &own.entity.arn, it.caller.unique_id()))
+            }
+            _ => None,
         };
-        let namings = |of: UniqueId, seen: u64| {
-            let all = self.race.operations.iter().enumerate();
-            let all = all.filter(move |(at, _)| operation.seen >> at & 1 == seen);
-            all.filter_map(move |(_, it)| it.naming.given.as_ref().filter(|(id, _)| *id == of))
-        };
-        operation.is_missed
-            && names.iter().filter(|(_, name)| is_used(name)).any(|(id, name)| {
-                namings(*id, 1).next_back().is_some_and(|(_, given)| given != name)
-                    && namings(*id, 0).all(|(_, given)| given != name)
-            })
+        let Some((ImportMode::Hold, arn, author)) = import(&all[at]) else { return false };
+        let mut later = all.iter().filter(|it| it.seen >> at & 1 == 1);
+        later.any(|it| import(it) == Some((ImportMode::Update, arn, author)))
     }
 
     /// Returns true if a concurrent call gave the name to its holder, and the history then deletes

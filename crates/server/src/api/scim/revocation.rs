@@ -16,7 +16,7 @@ use scim::{Error, MemberEdit, Revocation, Route, parse_body};
 use super::{Exchange, resource::subject, write::MEMBER_CHANGES_MAX};
 
 impl Exchange<'_> {
-    /// Applies the deactivation in a refused request by itself, and raises an alarm for access
+    /// Applies the revocation in a refused request by itself, and raises an alarm for access
     /// that remains. Returns the error for the client.
     pub(super) async fn rescue_revocation(
         &self,
@@ -42,6 +42,15 @@ impl Exchange<'_> {
             tracing::warn!(%id, status, scim_type, "deactivated a user, but refused the rest");
             let detail =
                 format!("{}; the user was deactivated anyway", error.detail.trim_end_matches('.'));
+            return Error { detail, ..error };
+        }
+        let is_update = !matches!(route, Route::Delete(..));
+        if is_update && self.remove_members(subject, &revocation).await {
+            tracing::warn!(%id, status, scim_type, "removed members, but refused the rest");
+            let detail = format!(
+                "{}; the members that it removes were removed anyway",
+                error.detail.trim_end_matches('.')
+            );
             return Error { detail, ..error };
         }
         if self.keeps_access(subject, &revocation).await {
@@ -74,6 +83,25 @@ impl Exchange<'_> {
     async fn deactivate(&self, user: Subject) -> bool {
         let change = UserChange { profile: None, status: Some(UserStatus::Disabled) };
         let provision = Provision::UpdateUser(user.id, None, change);
+        self.calls.change(Command::Provision(Box::new(provision))).await.is_ok()
+    }
+
+    /// Returns true if it removes all the members that leave a group, and there are any.
+    async fn remove_members(&self, subject: Subject, revocation: &Revocation) -> bool {
+        // A list that the node cannot read does not show that its users leave.
+        let MemberEdit { replace, add, remove: _ } = &revocation.members;
+        let is_unread = add.is_empty() || add.iter().any(|id| Kind::User.parse_id(id).is_none());
+        if subject.kind != Kind::Group || *replace && is_unread {
+            return false;
+        }
+        let Ok(group) = self.calls.changed(subject, Memberships::Read).await else { return false };
+        let members = group.memberships.iter().map(|(id, _)| *id);
+        let remove: BTreeSet<_> = members.filter(|id| revocation.removes(id.as_str())).collect();
+        if !(1..=MEMBER_CHANGES_MAX).contains(&remove.len()) {
+            return false;
+        }
+        let change = GroupChange { remove, ..GroupChange::default() };
+        let provision = Provision::UpdateGroup(subject.id, None, change);
         self.calls.change(Command::Provision(Box::new(provision))).await.is_ok()
     }
 

@@ -38,7 +38,14 @@ impl Doubts {
         let evaluate = || {
             let (claims, follows) = self.sides(race)?;
             let record = Record::among(claims.keys.iter()).filter(|_| follows.has_record())?;
-            let mut requests = record.decisions.iter().filter(|it| Probe::of(&it.action).is_none());
+            // A successful call can have needed further permissions, on other kinds of entity.
+            let is_found = claims.found().next().is_some();
+            let counts = |it: &&Decision| {
+                Probe::of(&it.action).is_none()
+                    && (!is_found
+                        || it.target.is_some_and(|it| it.entity.id.kind() == owner.id.kind()))
+            };
+            let mut requests = record.decisions.iter().filter(counts);
             self.after_giver(state, race, |outlook| {
                 if claims.counts_while_valid() {
                     return requests.fold(outlook.spares_credential(&claims), |all, request| {

@@ -140,7 +140,7 @@ fields! {
     /// A SAML provider's metadata.
     SAML_METADATA: v1::SamlMetadata = 62, view SAML_EXPIRY: v1::SamlExpiry as First {
         reads: Certain("Accepts no assertion."), since: 1, kind: Value, content: Plain,
-        purpose: Setting, conflict: Inbox(K::SamlMetadata), authority: Standing(NoWrite),
+        purpose: Setting, conflict: Inbox(K::SamlMetadata), authority: Standing(FurtherKeys),
         markers: &[], missed: Unmarked, restates: Neither, imported: false, creation: Separate,
         deletion: Removed, undelete: Lost, preview: Copied, shown: None, creator: None,
         limits: NoQuota, access: Allows, names: NoName, implies: NoFact, serves: IfEqual,
