@@ -115,6 +115,10 @@ def operator(cluster):
 
 @pytest.fixture
 def account(cluster):
+    return new_account(cluster)
+
+
+def new_account(cluster):
     account_id = next(ACCOUNT_IDS)
     printed = cluster.writ("account", "create", account_id).stdout
     env = dict(line.split("=", 1) for line in printed.splitlines() if "=" in line)
@@ -488,6 +492,32 @@ def test_a_role_does_not_trust_the_local_namesake_of_a_failed_user(cluster, acco
     account.load(dump(ada, role), failures={"ada": "--update"})
     sts = cluster.sts(1, key.access_key_id, key.secret_access_key)
     asked = {"RoleArn": arn("role/admin", account.id), "RoleSessionName": "test"}
+    assert refusal(sts.assume_role, **asked)[0] == "AccessDenied"
+
+
+def test_a_copy_trusts_and_denies_the_principals_of_the_original(cluster, account):
+    gone, moved = (account.iam.create_user(UserName=name)["User"] for name in ("gone", "moved"))
+    text = trust(AWS=gone["Arn"])
+    denied = {"Effect": "Deny", "Action": "sts:*", "Principal": {"AWS": moved["Arn"]}}
+    text["Statement"].append(denied)
+    account.iam.create_role(RoleName="payroll", AssumeRolePolicyDocument=json.dumps(text))
+    account.iam.delete_user(UserName="gone")
+    account.iam.update_user(UserName="moved", NewUserName="renamed")
+    for name in "gone", "moved":
+        account.iam.create_user(UserName=name)
+
+    export = account.export()
+    shown = export["RoleDetailList"][0]["AssumeRolePolicyDocument"]
+    assert shown == account.iam.get_role(RoleName="payroll")["Role"]["AssumeRolePolicyDocument"]
+    principals = [statement["Principal"]["AWS"] for statement in shown["Statement"]]
+    assert principals == [gone["UserId"], arn("user/renamed", account.id)]
+    assert {it["outcome"] for it in account.load(export, "--dry-run").values()} == {"unchanged"}
+
+    copy = new_account(cluster)
+    assert "deleted principal" in copy.load(export)["payroll"]["warnings"][0]
+    key = Credentials.of(copy.iam.create_access_key(UserName="gone")["AccessKey"])
+    sts = cluster.sts(1, key.access_key_id, key.secret_access_key)
+    asked = {"RoleArn": arn("role/payroll", copy.id), "RoleSessionName": "test"}
     assert refusal(sts.assume_role, **asked)[0] == "AccessDenied"
 
 

@@ -6,6 +6,8 @@
 //!
 //! **Must not know:** sessions.
 
+pub(crate) mod shown_trust;
+
 use std::{fmt, str::FromStr};
 
 use model::{Arn, Constraint, Path, RoleName, Timestamp, UniqueId, UniqueIdKind};
@@ -96,7 +98,8 @@ pub struct Role {
     pub arn: Arn,
     /// When it was created.
     pub created: Timestamp,
-    /// The text of its trust policy; of a contested one the side to show.
+    /// The text of its trust policy; of a contested one the side to show. A deleted principal reads
+    /// as its unique id, and a renamed one as its new ARN.
     pub trust_policy: String,
     /// What it is for.
     pub description: Option<String>,
@@ -186,7 +189,7 @@ pub(crate) fn show(identity: &dyn Reader, entity: Entity) -> Role {
         path: face.typed_path(),
         arn: face.arn,
         created: face.created,
-        trust_policy: trust.shown().map_or_else(String::new, |document| document.text.clone()),
+        trust_policy: trust.shown().map_or_else(String::new, |it| shown_trust::text(identity, it)),
         description: identity.narrow(&DESCRIPTION, entity).map(|text| text.text.clone()),
         max_session_duration: max_session_duration(identity, entity),
         boundary: boundary::shown(identity, entity),

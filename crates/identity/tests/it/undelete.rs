@@ -4,6 +4,7 @@
 //! and `CALLER Deprovision NAME` deletes a user or group with its parts.
 
 mod former_ids;
+mod shown_trust;
 
 use identity::{
     Caller, Command, Ctx, Identity, Reply,
