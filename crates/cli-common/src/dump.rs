@@ -21,7 +21,7 @@ pub const UNTIL: &str = "Until";
 const GRANTS: &str = "WritGrants";
 /// The start of the parts that can be grants, each with the member that names the target.
 const LINKS: [(&str, &str); 2] = [(GROUPS, "GroupName"), ("AttachedManagedPolicies/", "PolicyArn")];
-/// Stands for the part of a call that changed none.
+/// Stands for the part of a call that changed none. `writ diff` of 0.5 and earlier relies on it.
 pub const REPEATED: &str = "Repeated";
 /// The members that name an item of a list. The first one that the item has counts.
 const ITEM_NAMES: [&str; 5] =

@@ -23,6 +23,7 @@ pub mod saml_provider;
 pub mod search;
 pub mod service_catalog;
 pub mod service_linked_role;
+pub mod stated;
 pub mod tag;
 pub mod timed;
 pub mod user;

@@ -2,21 +2,22 @@
 //! archive.
 //!
 //! **Invariants.** The present state authorizes the caller, before and after the replay. The reply
-//! holds nothing that an export of that time lacked, except the authors of changes.
+//! holds nothing that an export of that time lacked, except the authors and actions of calls.
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+mod authors;
 
-use cli_common::dump;
+use std::{sync::Arc, time::Duration};
+
 use identity::{
     Identity, Page, Reply,
-    feed::{CALL, Touched},
-    iam::account::{self, Details, GetDetails},
+    iam::account::{self, GetDetails},
 };
-use model::{AccountId, Timestamp, UniqueId, UniqueIdKind, time};
-use serde_json::{Value, json};
+use model::{AccountId, Timestamp, time};
+use serde_json::json;
 use tokio::{runtime::Handle, sync::oneshot, task::spawn_blocking, time::timeout};
 use wire::{transaction::Transaction, v1};
 
+use self::authors::Authors;
 use super::{
     Call, Error,
     call::{Operation, Permission, WRIT},
@@ -42,12 +43,6 @@ pub(crate) struct Times {
     at: Timestamp,
     until: Option<Timestamp>,
     now: Timestamp,
-}
-
-/// Records each author's last call of each action on each part of an account's entities.
-struct Authors {
-    account: AccountId,
-    found: BTreeMap<(UniqueId, [String; 4]), v1::PartAuthor>,
 }
 
 pub(crate) async fn export(
@@ -122,7 +117,7 @@ pub(crate) async fn read(
     let at = pages(&past, account, times.at);
     let mut reply = v1::ExportHistoryReply { at, ..Default::default() };
     if let Some(until) = times.until {
-        let mut authors = Authors { account, found: BTreeMap::new() };
+        let mut authors = Authors::new(account);
         let mut apply = |state: &mut Identity, next: &Transaction| authors.apply(state, next);
         if past.advance(times.limit(until), &mut apply).await?.is_err() {
             drop(past);
@@ -130,7 +125,7 @@ pub(crate) async fn read(
             reply.warnings.push("the logs have a gap, so some authors are unknown".to_owned());
         }
         reply.until = pages(&past, account, until);
-        reply.authors = authors.found.into_values().collect();
+        (reply.authors, reply.other_calls) = authors.finish();
     }
     Ok(reply)
 }
@@ -161,50 +156,6 @@ impl Times {
     }
 }
 
-impl Authors {
-    fn apply(&mut self, identity: &mut Identity, transaction: &Transaction) {
-        let (account, at) = (self.account, Timestamp::from_ms(transaction.meta.hlc.ms()));
-        let parts = |identity: &Identity, id| {
-            let page = render(identity, account, account::details_of(identity, account, id, at));
-            dump::entities(&page).next().map(|(_, entity)| dump::parts(entity))
-        };
-        let touched = Touched::before(identity, transaction);
-        let before: Vec<_> =
-            touched.entities(account).map(|id| (id, parts(identity, id))).collect();
-        if identity.apply(transaction).is_err() || before.is_empty() {
-            return;
-        }
-        let events = touched.after(identity, transaction).into_iter().filter_map(|it| it.event);
-        let Some(event) = events.into_iter().find(|event| event.cause == CALL) else { return };
-        for (id, before) in before {
-            let mut changed = match (before, parts(identity, id)) {
-                (Some(before), Some(after)) => dump::changed(&before, &after),
-                (None, None) => continue,
-                (Some(_), None) | (None, Some(_)) => vec![String::new()],
-            };
-            changed.extend(changed.is_empty().then(|| dump::REPEATED.to_owned()));
-            for part in changed {
-                let group = part
-                    .strip_prefix(dump::GROUPS)
-                    .and_then(|name| identity.id_of_name(account, UniqueIdKind::Group, name));
-                let principal = transaction.meta.call.author.principal;
-                let text = |id: Option<UniqueId>| id.map(|id| id.to_string()).unwrap_or_default();
-                let author = v1::PartAuthor {
-                    entity_id: id.to_string(),
-                    part,
-                    author: event.author.clone(),
-                    action: event.action.clone(),
-                    at_ms: at.ms(),
-                    author_id: text((!event.author.is_empty()).then_some(principal)),
-                    group_id: text(group),
-                };
-                let key = [&author.part, &author.group_id, &author.author_id, &author.action];
-                self.found.insert((id, key.map(String::clone)), author);
-            }
-        }
-    }
-}
-
 fn pages(past: &Past<'_>, account: AccountId, at: Timestamp) -> Vec<v1::ExportEntitiesReply> {
     let (mut pages, mut marker) = (Vec::new(), None);
     loop {
@@ -218,10 +169,4 @@ fn pages(past: &Past<'_>, account: AccountId, at: Timestamp) -> Vec<v1::ExportEn
             return pages;
         }
     }
-}
-
-fn render(identity: &Identity, account: AccountId, details: Details) -> Value {
-    let mut page = iam::render(ACTION, &Reply::GetAccountAuthorizationDetails(details));
-    transfer::mark_disabled_users(identity, account, &mut page);
-    page
 }
