@@ -111,7 +111,7 @@ impl Source<'_> {
         Ok(reply)
     }
 
-    async fn connect(&self) -> Result<Connection, Error> {
+    pub(crate) async fn connect(&self) -> Result<Connection, Error> {
         Session::new(self.environment)?.connect_any(&self.common, Prefer::Writers).await
     }
 }

@@ -104,6 +104,9 @@ def test_files_compare_with_each_other_with_a_time_and_with_the_present(servers,
     for sides in [old, new], [old], [between, new], [old, "now"]:
         assert node.writ("diff", *sides) == expected
     assert node.writ("diff", old, between, "--only", "user/ADA") == "no differences\n"
+    both = tmp_path / "both.json"
+    both.write_text(old.read_text("utf-16") + new.read_text())
+    fails(servers.writ("diff", both), "user/ada: the file lists this name twice", 2)
     fails(servers.writ("diff", old, "--only", "typo"), "neither side has", 2)
     fails(servers.writ("diff", old, "--author", "root"), "needs times", 2)
     fails(servers.writ("diff", "2027-01-02T08:35:58"), "needs an offset", 2)

@@ -1,10 +1,13 @@
 """`writ diff --undo` and `writ import --update` revert an author's changes, and widen no access."""
 
 import json
+import re
 
 import pytest
+import requests
+from botocore.exceptions import ClientError
 from support.archive import Archive
-from support.check_clients import make_user, policy
+from support.check_clients import make_api_key, make_user, policy
 from support.cluster import START_SECONDS, dev_cluster, eventually
 from support.cuts import cut, heal
 from support.history import moment
@@ -13,6 +16,7 @@ from support.restored import fails, succeeds
 NARROW, WIDE = policy({"Action": "s3:Get*"}), policy({"Action": "*"})
 MEMBER = {"UserName": "ada", "GroupName": "staff"}
 INLINE = {"UserName": "ada", "PolicyName": "inline"}
+PATCH = "urn:ietf:params:scim:api:messages:2.0:PatchOp"
 
 
 class Incident:
@@ -152,8 +156,9 @@ def test_a_membership_follows_its_group_and_not_the_name(incident, flags):
 
 def test_no_link_goes_to_a_new_entity_with_the_name_of_a_deleted_one(incident):
     root, mallory = incident.root, incident.mallory
-    bob = {"AWS": root.create_user(UserName="bob")["User"]["Arn"]}
-    root.create_role(RoleName="web", AssumeRolePolicyDocument=trusting(bob))
+    bob = root.create_user(UserName="bob")["User"]
+    for role in "web", "untouched":
+        root.create_role(RoleName=role, AssumeRolePolicyDocument=trusting({"AWS": bob["Arn"]}))
     arn = root.create_policy(PolicyName="p", PolicyDocument=NARROW)["Policy"]["Arn"]
     root.attach_user_policy(UserName="ada", PolicyArn=arn)
     incident.began = moment()
@@ -167,17 +172,113 @@ def test_no_link_goes_to_a_new_entity_with_the_name_of_a_deleted_one(incident):
     root.create_policy(PolicyName="p", PolicyDocument=WIDE)
     root.delete_user(UserName="bob")
     root.create_user(UserName="bob")
+    assert "untouched" not in incident.node.writ("diff", incident.began)
     notes = incident.undo("--author=mallory")
-    assert notes.count("deleted since") == 3 and "saved 0 entities" in notes
+    assert notes.count("deleted since") == 2 and "saved 1 entities" in notes
+    trust = root.get_role(RoleName="web")["Role"]["AssumeRolePolicyDocument"]
+    assert trust == json.loads(trusting({"AWS": bob["UserId"]}))
 
 
 def test_a_revocation_that_another_author_repeated_stays(incident):
     deny = policy({"Effect": "Deny", "Action": "*"})
-    for iam in incident.mallory, incident.root:
-        iam.remove_user_from_group(**MEMBER)
-        iam.put_user_policy(**INLINE, PolicyDocument=deny)
+    incident.mallory.remove_user_from_group(**MEMBER)
+    incident.mallory.put_user_policy(**INLINE, PolicyDocument=deny)
+    incident.root.put_user_policy(**INLINE, PolicyDocument=deny)
+    incident.root.remove_user_from_group(**MEMBER)
     notes = incident.undo("--author=mallory")
-    assert notes.count("repeated such a call") == 2 and incident.groups() == []
+    assert "inline policy inline: another author wrote it too" in notes
+    assert "not undone: user/ada, group staff: " in notes and incident.groups() == []
+
+
+def test_a_repeated_value_stays_whichever_call_wrote_it(incident):
+    def tag(iam, key, value):
+        iam.tag_user(UserName="ada", Tags=[{"Key": key, "Value": value}])
+
+    incident.mallory.put_user_policy(**INLINE, PolicyDocument=policy({"Action": "s3:GetObject"}))
+    dump = incident.servers.directory / "dump.json"
+    dump.write_text(incident.node.writ("export"))
+    incident.node.writ("import", "--update", dump)
+    tag(incident.mallory, "team", "wrong")
+    for _ in range(2):
+        tag(incident.root, "site", "north")
+    notes = incident.undo("--author=mallory")
+    assert notes.count("not undone") == 1 and "inline policy inline: another author" in notes
+    assert [it["Key"] for it in incident.root.list_user_tags(UserName="ada")["Tags"]] == ["site"]
+
+
+def test_a_removal_by_the_directory_stays(incident):
+    key, _ = make_api_key(incident.root, "directory", "*")
+    group = incident.root.get_group(GroupName="staff")
+    incident.began = moment()
+    incident.mallory.remove_user_from_group(**MEMBER)
+    removal = {"op": "remove", "path": f'members[value eq "{group["Users"][0]["UserId"]}"]'}
+    reply = requests.patch(
+        f"http://{incident.node.aws}/scim/v2/Groups/{group['Group']['GroupId']}",
+        json={"schemas": [PATCH], "Operations": [removal]},
+        headers={"Authorization": f"Bearer {key}"},
+        timeout=60,
+    )
+    assert reply.ok, reply.text
+    assert "not undone: user/ada, group staff: " in incident.undo("--author=mallory")
+    assert incident.groups() == []
+
+
+@pytest.mark.parametrize("flags", [(), ("--author=mallory",)])
+def test_a_removal_after_the_file_was_saved_stops_the_import(incident, flags):
+    incident.mallory.remove_user_from_group(**MEMBER)
+    incident.mallory.put_group_policy(GroupName="staff", PolicyName="all", PolicyDocument=WIDE)
+    assert "saved 2 entities" in incident.save(*flags)
+    incident.root.remove_user_from_group(**MEMBER)
+    before = incident.node.writ("export")
+    for more in [], ["--dry-run"]:
+        done = incident.servers.writ("import", "--update", incident.file, *more)
+        fails(done, "nothing was changed, because user/ada must not get the group staff again")
+    assert incident.node.writ("export") == before
+
+
+def test_each_of_several_undo_files_in_one_is_checked(incident):
+    incident.root.create_user(UserName="bob")
+    incident.began, pages = moment(), []
+    for name in "ada", "bob":
+        incident.mallory.tag_user(UserName=name, Tags=[{"Key": "team", "Value": "wrong"}])
+        incident.save("--only", name)
+        pages.append(json.loads(incident.file.read_text()))
+        incident.file.unlink()
+    # The files of 0.5 name no calls.
+    pages[1].pop("WritUndoing", None)
+    incident.file.write_text("".join(map(json.dumps, pages)))
+    update = ("import", "--update", incident.file)
+    incident.root.delete_user_policy(**INLINE)
+    fails(incident.servers.writ(*update), "user/ada has changed since")
+    incident.root.put_user_policy(**INLINE, PolicyDocument=NARROW)
+    assert incident.node.writ(*update).count("updated: ") == 2
+
+
+def test_the_calls_that_an_export_cannot_show_are_listed(incident):
+    made = incident.root.create_open_id_connect_provider(Url="https://ci.example.com")
+    incident.began, mallory = moment(), incident.mallory
+    mallory.delete_open_id_connect_provider(
+        OpenIDConnectProviderArn=made["OpenIDConnectProviderArn"]
+    )
+    for iam in mallory, mallory:
+        iam.create_access_key(UserName="ada")
+    incident.root.create_login_profile(UserName="ada", Password="Correct-horse-9")
+    mallory.add_user_to_group(**MEMBER)
+    mallory.remove_user_from_group(UserName="mallory", GroupName="staff")
+    with pytest.raises(ClientError):
+        mallory.delete_user_policy(UserName="ada", PolicyName="absent")
+
+    def diff(*flags):
+        return incident.node.writ("diff", incident.began, *flags)
+
+    assert re.sub(r" at [^Z]*Z", "", diff("--author=mallory")).splitlines() == [
+        "not compared: DeleteOpenIDConnectProvider by user/mallory",
+        "not compared: user/ada: CreateAccessKey by user/mallory, the last of 2 calls",
+    ]
+    (call,) = json.loads(diff("--author=root", "-o", "json"))["other_calls"]
+    assert (call["action"], call["count"]) == ("CreateLoginProfile", 1)
+    assert diff("--only=staff") == "no differences\n"
+    assert "not undone: 3 calls" in incident.save("--author=mallory")
 
 
 def test_an_undeleted_entity_gets_its_earlier_parts(incident):

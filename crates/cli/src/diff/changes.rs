@@ -5,11 +5,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use cli_common::dump::{self, GROUPS, Parts, REPEATED};
+use cli_common::dump::{self, GROUPS, Parts};
 use model::fold;
 use serde_json::Value;
-use wire::v1::PartAuthor;
+use wire::v1::{OtherCalls, PartAuthor};
 
+use super::trust::Principals;
 use crate::{Error, table::without_account};
 
 pub(super) const TRUST: &str = "AssumeRolePolicyDocument";
@@ -29,8 +30,6 @@ pub(super) struct Entity<'a> {
     pub(super) after: Option<Parts>,
     /// The authors of each changed part, earliest first. A creation or deletion is the part "".
     pub(super) changes: BTreeMap<String, Vec<&'a PartAuthor>>,
-    /// The calls that changed nothing, such as a second removal of a member.
-    pub(super) repeats: Vec<&'a PartAuthor>,
 }
 
 /// The list of an entity, and the entity on each side.
@@ -41,8 +40,7 @@ type Pair<'a> = (&'static str, [Option<&'a Value>; 2]);
 struct Names<'a> {
     /// The groups, by their earlier names and by their ids.
     groups: [BTreeMap<&'a str, String>; 2],
-    /// The entities that have moved, by their earlier ARNs.
-    arns: BTreeMap<&'a str, &'a str>,
+    principals: Principals<'a>,
 }
 
 /// Returns all entities, in the order of their ARNs.
@@ -58,8 +56,8 @@ pub(super) fn between<'a>(
     }
     let compare = |(list, sides): Pair<'a>| {
         let newest = sides[1].or(sides[0])?;
-        let before = sides[0].map(|entity| names.follow(dump::parts(entity)));
         let after = sides[1].map(dump::parts);
+        let before = sides[0].map(|entity| names.follow(dump::parts(entity), after.as_ref()));
         let parts = match (&before, &after) {
             (Some(before), Some(after)) => dump::changed(before, after),
             // An export has only those of AWS's policies that the account uses.
@@ -75,8 +73,7 @@ pub(super) fn between<'a>(
         for author in &own {
             changes.entry(names.part_of(author)).and_modify(|authors| authors.push(**author));
         }
-        let repeats = own.into_iter().copied().filter(|it| it.part == REPEATED).collect();
-        Some(Entity { list, arn: arn(newest), ids, before, after, changes, repeats })
+        Some(Entity { list, arn: arn(newest), ids, before, after, changes })
     };
     let mut entities: Vec<_> = pairs.iter().copied().filter_map(compare).collect();
     entities.sort_by_key(|entity| (entity.arn, entity.after.is_some()));
@@ -97,7 +94,7 @@ pub(super) fn keep_named(entities: &mut Vec<Entity<'_>>, names: &[String]) -> Re
 pub(super) fn find_author(
     text: &str,
     entities: &[Entity<'_>],
-    authors: &[PartAuthor],
+    (authors, other_calls): (&[PartAuthor], &[OtherCalls]),
 ) -> Result<String, Error> {
     let session = without_account(text);
     let role = session.strip_prefix("assumed-role/").and_then(|rest| rest.split('/').next());
@@ -105,8 +102,9 @@ pub(super) fn find_author(
     let principals =
         entities.iter().filter(|it| it.arn.contains(":user/") || it.arn.contains(":role/"));
     let principals = principals.filter_map(|it| Some((*it.ids.first()?, it.arn)));
-    let all =
-        authors.iter().map(|it| (it.author_id.as_str(), it.author.as_str())).chain(principals);
+    let authors = authors.iter().map(|it| (it.author_id.as_str(), it.author.as_str()));
+    let callers = other_calls.iter().map(|it| (it.author_id.as_str(), it.author.as_str()));
+    let all = authors.chain(callers).chain(principals);
     let found: BTreeMap<_, _> =
         all.filter(|(id, arn)| *id == text || is_named(arn, &name)).collect();
     match Vec::from_iter(found)[..] {
@@ -161,10 +159,8 @@ fn pair<'a>(exports: [&'a Value; 2], authors: &[PartAuthor]) -> Vec<Pair<'a>> {
 impl<'a> Names<'a> {
     fn of(pairs: &[Pair<'a>]) -> Self {
         let mut names = Self::default();
-        for (_, sides @ [before, after]) in pairs {
-            if let (Some(before), Some(after)) = (before, after) {
-                names.arns.insert(arn(before), arn(after));
-            }
+        for (_, sides) in pairs {
+            names.principals.add(*sides);
             let [earlier, later] = sides.map(|side| side?["GroupName"].as_str());
             let gone = || earlier.map(|name| format!("{name}{DELETED}"));
             let Some(name) = later.map(str::to_owned).or_else(gone) else { continue };
@@ -176,11 +172,11 @@ impl<'a> Names<'a> {
     }
 
     /// Gives the groups and trusted principals of an entity their later names.
-    fn follow(&self, parts: Parts) -> Parts {
+    fn follow(&self, parts: Parts, after: Option<&Parts>) -> Parts {
         let follow = |(part, mut value): (String, Value)| {
             let group = part.strip_prefix(GROUPS).and_then(|name| self.groups[0].get(name));
             if part == TRUST {
-                self.rename(&mut value);
+                self.principals.follow(&mut value, after.and_then(|after| after.get(TRUST)));
             }
             match group {
                 // The value of a grant has only its end.
@@ -190,17 +186,6 @@ impl<'a> Names<'a> {
             }
         };
         parts.into_iter().map(follow).collect()
-    }
-
-    /// Only a trust policy's principals are bound to ids. Any other ARN is plain text.
-    fn rename(&self, value: &mut Value) {
-        let statements = value.get_mut("Statement").into_iter().flat_map(one_or_many);
-        let principals = statements.filter_map(|it| it.pointer_mut("/Principal/AWS"));
-        for principal in principals.flat_map(one_or_many) {
-            if let Some(later) = principal.as_str().and_then(|arn| self.arns.get(arn)) {
-                *principal = (*later).into();
-            }
-        }
     }
 
     fn part_of(&self, author: &PartAuthor) -> String {
@@ -213,10 +198,6 @@ impl<'a> Names<'a> {
     }
 }
 
-fn one_or_many(value: &mut Value) -> &mut [Value] {
-    if let Value::Array(items) = value { items } else { std::slice::from_mut(value) }
-}
-
 /// Whether `text` is the ARN, its resource, the type and the name, or the name.
 fn is_named(arn: &str, text: &str) -> bool {
     let resource = without_account(arn);
@@ -226,10 +207,10 @@ fn is_named(arn: &str, text: &str) -> bool {
     [arn, &resource, &short, name].map(fold).contains(&fold(text))
 }
 
-fn arn(entity: &Value) -> &str {
+pub(super) fn arn(entity: &Value) -> &str {
     entity["Arn"].as_str().unwrap_or_default()
 }
 
-fn is_of_aws(entity: &Value) -> bool {
+pub(super) fn is_of_aws(entity: &Value) -> bool {
     arn(entity).starts_with("arn:aws:iam::aws:")
 }

@@ -3,7 +3,9 @@
 //! **Invariants.** The command changes nothing in the cluster. `writ import --update` does that.
 
 mod changes;
+mod file;
 mod report;
+mod trust;
 pub(crate) mod undo;
 
 use std::{
@@ -12,14 +14,13 @@ use std::{
 };
 
 use clap::{Args, builder::NonEmptyStringValueParser};
-use serde_json::Value;
 use tonic::Status;
 use wire::v1::ExportHistoryReply as History;
 
 use crate::{
     Common, Environment, Error, Exit, Output,
     export::{ArchiveReader, Export, Source, check_time},
-    import,
+    import::undoing::{self, Answer},
     options::Format,
 };
 
@@ -77,8 +78,9 @@ pub(crate) async fn run<'a>(
             "--undo needs the present state, so it takes no --archive".into(),
         ));
     }
-    let (before, after, History { authors, unheard, .. }) =
-        read(from, to, &Source { common, environment, archive }, output).await?;
+    let source = Source { common, environment, archive };
+    let (before, after, History { authors, unheard, mut other_calls, .. }) =
+        read(from, to, &source, output).await?;
     if let (Some(_), Some(node), false) = (&undo, unheard.first(), without_all_writers) {
         return Err(Error::Refused(Status::failed_precondition(format!(
             "writer {node} does not answer, and may have revocations that conflict with an \
@@ -86,19 +88,31 @@ pub(crate) async fn run<'a>(
         ))));
     }
     let mut entities = changes::between(&before.json, &after.json, &authors);
-    let author = author.map(|text| changes::find_author(&text, &entities, &authors)).transpose()?;
-    let undoing = undo::Undoing::new(&entities, [&before, &after], author.as_deref());
+    let author = author.map(|it| changes::find_author(&it, &entities, (&authors, &other_calls)));
+    let author = author.transpose()?;
+    let rules = undo::Undoing::new(&entities, [&before, &after], author.as_deref());
     changes::keep_named(&mut entities, &only)?;
+    other_calls.retain(|calls| {
+        author.as_ref().is_none_or(|id| calls.author_id == *id)
+            && (only.is_empty() || entities.iter().any(|it| it.ids.contains(&&*calls.entity_id)))
+    });
     let all = entities.iter().flat_map(|entity| entity.changes.values());
     let unknown = all.filter(|authors| authors.is_empty()).count();
     changes::keep_changed(&mut entities, author.as_deref());
-    output.show(format, report::to_text(&entities), || report::to_json(&entities))?;
+    let text = report::to_text(&entities, &other_calls);
+    output.show(format, text, || report::to_json(&entities, &other_calls))?;
     if author.is_some() && unknown > 0 {
         output
             .progress(&format!("{unknown} more changes have no known author: omit --author\n"))?;
     }
     if let Some(path) = undo {
-        undoing.save(&path, &entities, output)?;
+        let draft = rules.file(&entities, &Answer::default());
+        let answer = if draft.count == 0 {
+            Answer::default()
+        } else {
+            undoing::preview(source.connect().await?, &draft.text).await?
+        };
+        rules.file(&entities, &answer).save(&path, &other_calls, output)?;
     }
     if before.has_conflicts || after.has_conflicts {
         output.progress(
@@ -141,15 +155,7 @@ impl Side {
             Err(cause) if text != "-" && !path.exists() => {
                 Err(Error::Usage(format!("`{text}` is no file and no time: {cause}")))
             }
-            Err(_) => {
-                let (text, _) = import::read(path, "read")?;
-                let values = serde_json::Deserializer::from_str(&text).into_iter::<Value>();
-                let values = values.collect::<Result<Vec<_>, _>>().map_err(|error| {
-                    Error::Usage(format!("cannot read `{}`: {error}", path.display()))
-                })?;
-                let pages = |it| if let Value::Array(pages) = it { pages } else { vec![it] };
-                Ok(Self::File(Export::of_json(values.into_iter().flat_map(pages).collect())))
-            }
+            Err(_) => file::read(path).map(Self::File),
         }
     }
 }

@@ -3,7 +3,7 @@
 use cli_common::dump::UNTIL;
 use model::{Timestamp, time::precise};
 use serde_json::{Value, json};
-use wire::v1::PartAuthor;
+use wire::v1::{OtherCalls, PartAuthor};
 
 use super::changes::Entity;
 use crate::table::{line, without_account};
@@ -24,7 +24,7 @@ const WORDS: [(&str, &str); 10] = [
 /// The members that hold the content of a list's item. Any other item says no more than its name.
 const CONTENTS: [&str; 4] = ["PolicyDocument", "Document", "Value", "PermissionsBoundaryArn"];
 
-pub(super) fn to_text(entities: &[Entity<'_>]) -> String {
+pub(super) fn to_text(entities: &[Entity<'_>], other_calls: &[OtherCalls]) -> String {
     let mut text = String::new();
     for entity in entities {
         let (name, change) = (without_account(entity.arn), verb(entity));
@@ -42,10 +42,19 @@ pub(super) fn to_text(entities: &[Entity<'_>]) -> String {
             }
         }
     }
-    if entities.is_empty() { "no differences\n".to_owned() } else { text }
+    for OtherCalls { action, author, entity_arn, count, at_ms, .. } in other_calls {
+        let entity =
+            if entity_arn.is_empty() { String::new() } else { without_account(entity_arn) + ": " };
+        let more = if *count > 1 { format!(", the last of {count} calls") } else { String::new() };
+        line(
+            &mut text,
+            format_args!("not compared: {entity}{}{more}", call(action, author, *at_ms)),
+        );
+    }
+    if text.is_empty() { "no differences\n".to_owned() } else { text }
 }
 
-pub(super) fn to_json(entities: &[Entity<'_>]) -> Value {
+pub(super) fn to_json(entities: &[Entity<'_>], other_calls: &[OtherCalls]) -> Value {
     let entity = |entity: &Entity<'_>| {
         let parts = entity.changes.iter().filter(|(part, _)| !part.is_empty()).map(|(part, of)| {
             let values @ [before, after] = values(entity, part);
@@ -64,7 +73,19 @@ pub(super) fn to_json(entities: &[Entity<'_>]) -> Value {
             "parts": parts.collect::<Value>(),
         })
     };
-    json!({ "entities": entities.iter().map(entity).collect::<Value>() })
+    let calls = |it: &OtherCalls| {
+        json!({
+            "arn": Some(&it.entity_arn).filter(|arn| !arn.is_empty()),
+            "author": it.author,
+            "action": it.action,
+            "count": it.count,
+            "at_ms": it.at_ms,
+        })
+    };
+    json!({
+        "entities": entities.iter().map(entity).collect::<Value>(),
+        "other_calls": other_calls.iter().map(calls).collect::<Value>(),
+    })
 }
 
 /// Names a part for people, such as `inline policy read`.
@@ -106,14 +127,11 @@ fn authors_json(authors: &[&PartAuthor]) -> Value {
 }
 
 fn by(authors: &[&PartAuthor]) -> String {
-    let one = |PartAuthor { author, action, at_ms, .. }: &PartAuthor| {
-        let author = if author.is_empty() { "a node or another account" } else { author };
-        format!(
-            "{action} by {} at {}",
-            without_account(author),
-            precise(Timestamp::from_ms(*at_ms))
-        )
-    };
-    let all: Vec<_> = authors.iter().copied().map(one).collect();
+    let all: Vec<_> = authors.iter().map(|it| call(&it.action, &it.author, it.at_ms)).collect();
     if all.is_empty() { String::new() } else { format!(": {}", all.join(", then ")) }
+}
+
+fn call(action: &str, author: &str, at_ms: u64) -> String {
+    let author = if author.is_empty() { "a node or another account" } else { author };
+    format!("{action} by {} at {}", without_account(author), precise(Timestamp::from_ms(at_ms)))
 }

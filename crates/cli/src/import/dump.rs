@@ -9,16 +9,22 @@ use std::collections::{BTreeMap, btree_map::Entry};
 use percent_encoding::percent_decode_str;
 use serde::{
     Deserialize, Deserializer,
-    de::{Error as _, Unexpected},
+    de::{Error as _, IgnoredAny, Unexpected},
 };
 use serde_json::value::RawValue;
-use wire::v1::{ImportedEntity, ImportedGrant, NamedText};
+use wire::v1::{ImportedEntity, ImportedGrant, NamedText, Undoing};
 
-use super::item::{Item, Key, Kind};
+use super::{
+    Dump,
+    item::{Item, Key, Kind},
+};
 use crate::text_file::line_at;
 
 const EXPECTED: &str = "expected the JSON output of `aws iam get-account-authorization-details`, \
                         or JSON lines with `name` and `document`";
+
+/// The fault of an entity with two descriptions.
+pub(crate) const LISTED_TWICE: &str = "the file lists this name twice, with different contents";
 
 /// SDKs write an empty list as `[]`, as `null` or not at all.
 type List<T> = Option<Vec<T>>;
@@ -39,6 +45,17 @@ struct Page {
     arn: Option<String>,
     #[serde(rename = "document")]
     document: Option<Document>,
+    /// Marks a page of `writ diff --undo`.
+    writ_replaces: Option<IgnoredAny>,
+    writ_undoing: Option<UndoneCalls>,
+}
+
+/// The calls that a page of `writ diff --undo` reverts. The files of 0.5 and earlier lack it.
+#[derive(Deserialize)]
+#[serde(rename_all = "PascalCase", expecting = "an object")]
+struct UndoneCalls {
+    author_id: String,
+    position: String,
 }
 
 /// A user, group, role or instance profile.
@@ -142,7 +159,7 @@ impl<'de> Deserialize<'de> for Document {
 }
 
 /// Returns the file's entities in dependency order. An error names the line.
-pub(super) fn parse(text: &str) -> Result<Vec<Item>, String> {
+pub(super) fn parse(text: &str) -> Result<Dump, String> {
     let is_array = text.trim_start().starts_with('[');
     let syntax = |error| describe(&error, text, 1);
     let mut pages: Vec<&RawValue> = Vec::new();
@@ -157,15 +174,22 @@ pub(super) fn parse(text: &str) -> Result<Vec<Item>, String> {
     if pages.is_empty() {
         return Err(format!("line 1: the file is empty; {EXPECTED}"));
     }
-    let (mut items, mut continues) = (BTreeMap::new(), false);
+    let (mut items, mut undo_pages, mut continues) = (BTreeMap::new(), Vec::new(), false);
     for raw in pages {
         let line = || line_at(text.as_bytes(), raw.get().as_ptr().addr() - text.as_ptr().addr());
-        let page: Page =
-            serde_json::from_str(raw.get()).map_err(|error| describe(&error, raw.get(), line()))?;
+        let malformed = |error| describe(&error, raw.get(), line());
+        let mut page: Page = serde_json::from_str(raw.get()).map_err(malformed)?;
+        let undoing = page.writ_undoing.take();
+        let undoing =
+            undoing.map(|UndoneCalls { author_id, position }| Undoing { author_id, position });
+        if page.writ_replaces.is_some() {
+            undo_pages.push(serde_json::from_str(raw.get()).map_err(malformed)?);
+        }
         if page.document.is_none() {
             continues = page.is_truncated == Some(true) || page.next_token.is_some();
         }
-        for item in page.items().ok_or_else(|| format!("line {}: {EXPECTED}", line()))? {
+        for mut item in page.items().ok_or_else(|| format!("line {}: {EXPECTED}", line()))? {
+            item.entity.undoing.clone_from(&undoing);
             insert(&mut items, item);
         }
     }
@@ -176,7 +200,7 @@ pub(super) fn parse(text: &str) -> Result<Vec<Item>, String> {
             text.trim_end().lines().count()
         ));
     }
-    Ok(items.into_values().collect())
+    Ok(Dump { items: items.into_values().collect(), undo_pages })
 }
 
 /// Describes an error in the JSON text that starts at `first_line`.
@@ -228,7 +252,7 @@ fn insert(items: &mut BTreeMap<(Key, String), Item>, mut item: Item) {
         }
     }
     if known.entity != item.entity || known.fault != item.fault {
-        known.fault = Some("the file lists this name twice, with different contents".to_owned());
+        known.fault = Some(LISTED_TWICE.to_owned());
     }
 }
 
@@ -381,14 +405,39 @@ mod tests {
     }
 
     #[test]
+    fn each_undo_page_gives_its_own_entities_its_position() {
+        let page = |name: &str, extra: &str| {
+            let group = format!(r#"{{"GroupName":"{name}","Arn":"arn:aws:iam::1:group/{name}"}}"#);
+            format!(r#"{{"GroupDetailList":[{group}]{extra}}}"#)
+        };
+        let undoing = |position: &str| {
+            format!(
+                r#","WritReplaces":{{}},"WritUndoing":{{"AuthorId":"","Position":"{position}"}}"#
+            )
+        };
+        let pages = [
+            page("a", &undoing("1")),
+            page("b", &undoing("2")),
+            page("plain", ""),
+            page("released", r#","WritReplaces":{}"#),
+        ];
+        for text in [pages.join("\n"), format!("[{}]", pages.join(","))] {
+            let Dump { items, undo_pages } = parse(&text).unwrap();
+            let positions = items.iter().map(|it| Some(&*it.entity.undoing.as_ref()?.position));
+            assert_eq!(Vec::from_iter(positions), [Some("1"), Some("2"), None, None]);
+            assert_eq!(undo_pages.len(), 3);
+        }
+    }
+
+    #[test]
     fn every_truncation_is_an_error_that_names_its_line() {
         let text = "{\"Policies\": [],\n\"IsTruncated\": true}\n{\n\"UserDetailList\": null,\n\
                     \"GroupDetailList\": [{\"GroupName\": \"g\",\n\
                     \"Arn\": \"arn:aws:iam::111122223333:group/g\"}]}";
-        assert_eq!(parse(text).unwrap().len(), 1);
+        assert_eq!(parse(text).unwrap().items.len(), 1);
         for cut in (1..text.len()).map(|end| text[..end].trim_end()) {
             let expected = format!("line {}: the file is cut short", cut.lines().count());
-            assert!(parse(cut).unwrap_err().starts_with(&expected), "{cut}");
+            assert!(parse(cut).err().unwrap().starts_with(&expected), "{cut}");
         }
     }
 }

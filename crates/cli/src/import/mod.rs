@@ -10,6 +10,7 @@ mod item;
 mod report;
 mod send;
 mod translate;
+pub(crate) mod undoing;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -22,6 +23,7 @@ use model::{AccountId, Timestamp};
 use serde_json::json;
 use wire::v1::{ImportMode, ImportOutcome, ImportResult};
 
+pub(crate) use self::dump::LISTED_TWICE;
 use self::{
     changed_ids::{ChangedIds, Severity},
     item::{Item, Kind},
@@ -84,8 +86,8 @@ enum AwsManaged {
 /// A parsed file.
 pub struct Dump {
     items: Vec<Item>,
-    /// The content of a file that `writ diff --undo` has written.
-    undoing: Option<serde_json::Value>,
+    /// The pages that `writ diff --undo` has written.
+    undo_pages: Vec<serde_json::Value>,
 }
 
 impl Dump {
@@ -95,7 +97,7 @@ impl Dump {
     /// When the file is unreadable, cut short or not a dump.
     pub fn read(path: &Path) -> Result<Self, Error> {
         let failed = |cause| Error::Usage(format!("cannot import `{}`: {cause}", path.display()));
-        let (_, Self { mut items, undoing }) = read(path, "import")?;
+        let (_, Self { mut items, undo_pages }) = read(path, "import")?;
         if let Some(item) = items.iter().find(|item| item.entity.arn.starts_with("arn:aws-")) {
             let partition = item.entity.arn.split(':').nth(1).unwrap_or_default();
             return Err(failed(format!(
@@ -103,7 +105,7 @@ impl Dump {
             )));
         }
         translate::check_unique_ids(&mut items);
-        Ok(Self { items, undoing })
+        Ok(Self { items, undo_pages })
     }
 
     /// Loads a file into an account in memory, which keeps the file's account id.
@@ -149,9 +151,8 @@ pub(crate) fn read(path: &Path, doing: &str) -> Result<(String, Dump), Error> {
     let source = if path == Path::new("-") { Path::new("/dev/stdin") } else { path };
     let (text, _) = text_file::read_up_to(source, text_file::DUMP_BYTES_MAX)
         .map_err(|error| failed(error.to_string()))?;
-    let items = dump::parse(&text).map_err(failed)?;
-    let undoing = undo::recognize(&text);
-    Ok((text, Dump { items, undoing }))
+    let dump = dump::parse(&text).map_err(failed)?;
+    Ok((text, dump))
 }
 
 pub(crate) async fn run(
@@ -170,7 +171,7 @@ pub(crate) async fn run(
 }
 
 async fn import(
-    Dump { mut items, undoing }: Dump,
+    Dump { mut items, undo_pages }: Dump,
     arguments: Arguments,
     environment: &Environment,
     output: &mut Output<'_>,
@@ -193,11 +194,14 @@ async fn import(
     });
     let connection = Session::new(environment)?.connect_any(&common, Prefer::Writers).await?;
     let mut sender = Sender::open(connection.clone()).await?;
-    if let Some(file) = undoing {
-        output.progress(&undo::verify(&file, &Export::present(connection).await?)?)?;
+    if !undo_pages.is_empty() {
+        let present = Export::present(connection).await?;
+        let changes = undo_pages.iter().map(|page| undo::verify(page, &present));
+        output.progress(&changes.collect::<Result<String, _>>()?)?;
     }
     let weakening = if accept_changed_ids { Severity::Warning } else { Severity::Failure };
     map_accounts(&mut items, map_account, &sender, weakening, output)?;
+    undoing::check(&mut sender, &items).await?;
     let mode = if update { ImportMode::Update } else { ImportMode::Create };
     let results = apply(&mut sender, &items, Pass { mode, dry_run }, output).await?;
     output.result(&match format {
