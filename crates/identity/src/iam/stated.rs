@@ -12,8 +12,8 @@ use crate::{
     state::{
         entity::Entity,
         field::{
-            ATTACHMENT, BOUNDARY, DEFAULT_VERSION, INLINE_POLICY, MEMBERSHIP, POLICY_VERSION, TAG,
-            TRUST_POLICY,
+            self, ATTACHMENT, BOUNDARY, DEFAULT_VERSION, INLINE_POLICY, MEMBERSHIP, POLICY_VERSION,
+            TAG, TRUST_POLICY,
         },
         index::call_kind::NOT_FOUND,
     },
@@ -55,9 +55,8 @@ pub fn parts(identity: &dyn Reader, transaction: &Transaction) -> Vec<(UniqueId,
 /// nothing. If no export changes, such a call has changed nothing.
 pub fn is_removal(Transaction { meta, writes, .. }: &Transaction) -> bool {
     let is_exported = |KeyRef { id, tag, .. }: KeyRef<'_>| {
-        let has_tags = matches!(id.kind(), Some(UniqueIdKind::User | UniqueIdKind::Role));
-        [ATTACHMENT.tag(), BOUNDARY.tag(), INLINE_POLICY.tag(), MEMBERSHIP.tag()].contains(&tag)
-            || (tag == TAG.tag() && has_tags)
+        use UniqueIdKind::{Group, Role, User};
+        matches!(id.kind(), Some(User | Group | Role)) && field::rules(tag).is_bin_part()
     };
     let mut removed = writes.iter().filter(|write| write.value.is_none());
     meta.call.action.ends_with(NOT_FOUND)
