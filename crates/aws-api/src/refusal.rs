@@ -109,8 +109,8 @@ pub fn error_of(error: &Error) -> ApiError {
              role chaining",
         ),
         Error::ConcurrentModification { noun, name } => ApiError::concurrent_modification(format!(
-            "Concurrent changes to the {noun} {name} disagree. Write it again, or delete it, \
-                 to settle them."
+            "Concurrent changes to the {noun} {name} disagree, or one of them is doubted. \
+             `writ conflicts causes` lists the conflict and the commands that resolve it."
         )),
         Error::NoSuchConflict { id } => ApiError::no_such_entity(format!(
             "NoSuchConflict: {id} is not open. It was settled, or its sides have changed and it \

@@ -6,7 +6,10 @@
 
 use std::{path::PathBuf, time::Duration};
 
-use clap::{Args, Subcommand, ValueEnum, builder::NonEmptyStringValueParser};
+use clap::{
+    Args, Subcommand, ValueEnum, builder::NonEmptyStringValueParser as NonEmpty,
+    builder::NonEmptyStringValueParser,
+};
 use model::{AccountId, Constraint};
 
 use crate::{Admin, Common, duration, options::Format};
@@ -279,17 +282,22 @@ pub enum Conflicts {
         #[command(flatten)]
         admin: Admin,
     },
-    /// Preview, and then keep, all doubted calls of one cause, or one side of a race.
+    /// Preview, and then keep, doubted calls or one side of races.
     Keep {
         /// For a race without doubted calls: the side to keep, from `writ conflicts causes`.
-        #[arg(long)]
+        #[arg(long, requires = "cause", conflicts_with_all = ["author", "node"])]
         side: Option<u32>,
+        /// Keep the side of --author or --node in races, and leave the doubted calls undecided.
+        #[arg(long, requires = "calls")]
+        races: bool,
         /// The cause and the confirmation.
         #[command(flatten)]
         decide: DecideCause,
     },
-    /// Preview, and then undo, all doubted calls of one cause, including deletions.
+    /// Preview, and then undo, doubted calls, including deletions.
     Reject(DecideCause),
+    /// Preview, and then delete, the entities that lost their names, with all their parts.
+    DeleteQuarantined(DecideCause),
     /// Print a line whenever a conflict opens or closes, until interrupted.
     Watch {
         /// The output format.
@@ -301,13 +309,28 @@ pub enum Conflicts {
     },
 }
 
-/// `writ conflicts keep` and `writ conflicts reject`.
+/// `writ conflicts keep`, `reject` and `delete-quarantined`.
 #[derive(Clone, Debug, Args)]
+#[command(group(clap::ArgGroup::new("calls").multiple(true).args(["author", "node"])))]
 #[non_exhaustive]
 pub struct DecideCause {
-    /// The cause's id, from `writ conflicts causes`.
-    #[arg(value_parser = parse_conflict)]
-    pub cause: String,
+    /// The cause's id, from `writ conflicts causes`. Without it, --author and --node select from
+    /// all causes.
+    #[arg(value_parser = parse_conflict, required_unless_present = "calls")]
+    pub cause: Option<String>,
+    /// Only the calls of this principal, and of the sessions that it started: a name, ARN or
+    /// unique id. If a user and a role share the name, write user/NAME or role/NAME.
+    #[arg(long, value_parser = NonEmpty::new())]
+    pub author: Option<String>,
+    /// Only the calls of the author's sessions with this name.
+    #[arg(long, value_name = "NAME", requires = "author", value_parser = NonEmpty::new())]
+    pub session: Option<String>,
+    /// Only the calls that this node accepted.
+    #[arg(long)]
+    pub node: Option<u32>,
+    /// With --as-node and without a cause: the account of the conflicts.
+    #[arg(long, requires = "as_node")]
+    pub account: Option<String>,
     /// Apply the preview at once. Without this option or --confirm, nothing changes.
     #[arg(long, conflicts_with = "confirm")]
     pub yes: bool,

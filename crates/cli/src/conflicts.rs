@@ -5,6 +5,7 @@
 //! **Must not know:** what a conflict is.
 
 mod causes;
+mod report;
 
 use std::fmt::Write as _;
 
@@ -60,12 +61,16 @@ pub(crate) async fn run(
         Conflicts::Causes { output: format, admin } => {
             causes::list(&admin, format, environment, output).await?;
         }
-        Conflicts::Keep { side, decide } => {
-            let decision = side.map_or_else(|| "keep".to_owned(), |side| side.to_string());
+        Conflicts::Keep { side, races, decide } => {
+            let word = if races { "side" } else { "keep" };
+            let decision = side.map_or_else(|| word.to_owned(), |side| side.to_string());
             return causes::decide(decide, decision, environment, output).await;
         }
         Conflicts::Reject(decide) => {
             return causes::decide(decide, "reject".to_owned(), environment, output).await;
+        }
+        Conflicts::DeleteQuarantined(decide) => {
+            return causes::decide(decide, "delete".to_owned(), environment, output).await;
         }
         Conflicts::Watch { output: format, common } => {
             let client = client(&common, Prefer::Writers, environment).await?;
@@ -214,12 +219,16 @@ fn details(conflict: &Conflict) -> String {
         "{id}  {kind}\n{noun} {name} ({unique_id}) {arn}\n{field}\nwithheld: {withheld}\nsides:\n"
     );
     for (side, number) in sides.iter().zip(1..) {
-        let ConflictSide { node, author, author_arn, credential, at_ms, action, value, .. } = side;
-        let who = if author_arn.is_empty() { author } else { author_arn };
+        let ConflictSide { node, author, author_arn, credential, at_ms, value, .. } = side;
+        let call = report::or_stored(&side.call, &side.action);
+        let person = report::or_stored(&side.person, report::or_stored(author_arn, author));
         let at = Timestamp::from_ms(*at_ms);
+        let lead = if side.is_before { "the state without the calls that raced " } else { "" };
+        let secret = if side.is_secret_known { "  [known secret]" } else { "" };
         writeln!(
             text,
-            "  {number}. {value}\n     {action} by {who} with {credential}, at node {node}, {at}"
+            "  {number}. {value}{secret}\n     \
+             {lead}{call} by {person} with {credential}, at node {node}, {at}"
         )
         .expect("a String takes any text");
         for line in side.document.iter().flat_map(|document| document.lines()) {
@@ -237,6 +246,13 @@ fn details(conflict: &Conflict) -> String {
     }
     if ways_out.is_empty() {
         text += "  none that this version knows: ask a newer node\n";
+    }
+    if sides.iter().any(|side| !side.doubt.is_empty()) {
+        let cause = &conflict.cause_id;
+        text += &format!(
+            "  for all calls of its cause: writ conflicts keep {cause}, or writ conflicts reject \
+             {cause}\n"
+        );
     }
     text
 }
@@ -257,11 +273,18 @@ fn value(conflict: &Conflict) -> serde_json::Value {
                 action,
                 value,
                 document,
+                call,
+                person,
+                doubt,
+                is_before,
+                is_secret_known,
             } = side;
             serde_json::json!({
                 "node": node, "seq": seq, "author": author, "author_arn": author_arn,
                 "credential": credential, "at": Timestamp::from_ms(*at_ms).to_string(),
-                "action": action, "value": value, "document": document,
+                "action": action, "value": value, "document": document, "call": call,
+                "person": person, "doubt": doubt, "is_before": is_before,
+                "is_secret_known": is_secret_known,
             })
         })
         .collect();
@@ -274,6 +297,7 @@ fn value(conflict: &Conflict) -> serde_json::Value {
     serde_json::json!({
         "id": id, "kind": kind, "noun": noun, "name": name, "arn": arn, "unique_id": unique_id,
         "field": field, "sides": sides, "withheld": withheld, "ways_out": ways_out,
+        "cause_id": conflict.cause_id,
     })
 }
 
@@ -292,10 +316,12 @@ mod tests {
             action: "PutUserPolicy".into(),
             value: value.into(),
             document: (node == 2).then(|| "{\n}".to_owned()),
+            ..Default::default()
         };
         let way = |choice: &str| WayOut { choice: choice.into(), actions: vec!["iam:X".into()] };
         Conflict {
             has_preview: false,
+            cause_id: "11ee".into(),
             id: "00ff".into(),
             kind: "inline_policy".into(),
             noun: "user".into(),

@@ -10,9 +10,11 @@
 //! **Must not know:** the watchers of conflicts.
 
 mod answered;
+mod caller;
 pub mod cause;
 mod consequences;
 mod show;
+mod side;
 mod survival;
 mod ways;
 mod withheld;
@@ -46,6 +48,8 @@ use crate::{
 pub struct Conflict {
     /// Its id.
     pub id: ConflictId,
+    /// The race behind it.
+    pub cause: cause::CauseId,
     /// What it is about.
     pub kind: ConflictKind,
     /// Whose field it is; of rivals the first, of who lost a name the first of them.
@@ -84,16 +88,28 @@ pub struct Side {
     pub author: UniqueId,
     /// Its ARN, if it may exist.
     pub author_arn: Option<String>,
+    /// The author in words, with its session's name and the principal behind that session.
+    pub person: String,
     /// What it proved itself with, in words.
     pub credential: String,
     /// When, by the node's clock.
     pub at: Timestamp,
-    /// The call.
+    /// The action that the transaction stores.
     pub action: String,
+    /// The call as its caller made it.
+    pub call: String,
     /// What it says, in words.
     pub value: String,
     /// The text of a policy document.
     pub document: Option<String>,
+    /// The reason for which the write is doubted.
+    pub doubt: Option<String>,
+    /// True if it leaves the slot empty.
+    pub is_removal: bool,
+    /// True if it is the item's absence before the doubted calls. The call is then their doubter.
+    pub is_before: bool,
+    /// True if a doubted call created this credential, so that its author may know the secret.
+    pub is_secret_known: bool,
 }
 
 /// A transaction in words, for people to decide whether what it did shall be done again.
@@ -241,15 +257,18 @@ fn no_choice(identity: &dyn Merged, subject: &Subject) -> Error {
 /// Returns the conflict on the existence of a credential or entity that a slot needs, if a caller
 /// can resolve that conflict by keeping it.
 fn doubted_owner(identity: &dyn Merged, key: &Key) -> Option<ConflictId> {
+    let mut doubted = (owners(identity, key).into_iter().chain(creation::wholes(key)))
+        .filter(|it| creation::may_stay(identity, &it.to_bytes()));
+    doubted.find_map(|whole| identity.inbox().id_of(&Subject::Slot(whole)))
+}
+
+/// Returns the heads of the other entities that a slot needs: its key's user, or its link's target.
+fn owners(identity: &dyn Merged, key: &Key) -> Vec<Key> {
     let slot = Slot::of(key);
     let record = identity.read(&ACCESS_KEY, slot.entity);
     let user = record.may().find_map(|record| record.owner.parse().ok());
     let others = user.into_iter().chain(slot.target().map(|target| target.id));
-    let heads = others.map(|id| Key::new(key.account, id, HEAD.tag(), ""));
-    let mut doubted = heads
-        .chain(creation::wholes(key))
-        .filter(|it| creation::may_stay(identity, &it.to_bytes()));
-    doubted.find_map(|whole| identity.inbox().id_of(&Subject::Slot(whole)))
+    others.map(|id| Key::new(key.account, id, HEAD.tag(), "")).collect()
 }
 
 /// Returns a conflict's slot, and the bytes that a choice would leave in it. Returns `None` for a

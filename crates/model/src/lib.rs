@@ -26,7 +26,7 @@ mod unique_id;
 
 pub use account::AccountId;
 pub use arn::{Arn, ArnError};
-pub use author::{Author, Credential};
+pub use author::{Author, Credential, SessionHolder};
 pub use constraint::Constraint;
 pub use entropy::Entropy;
 pub use key::{Field, Key, KeyError, KeyRef};

@@ -168,7 +168,7 @@ impl Call {
         let known = known.and_then(|known| principal_id(known, &Accounts::default(), &arn));
         let Some((account, id)) = known else { return root() };
         let key = UniqueId::generate(UniqueIdKind::SessionKey, &entropy(user), "");
-        let session = Credential::Session { key, issued: Timestamp::default() };
+        let session = Credential::Session { key, issued: Timestamp::default(), holder: None };
         let own = key_of(identity.filter(|_| self.by_key), user);
         let credential = own.map_or(session, Credential::AccessKey);
         Caller { account, principal: Principal::User(id), credential, session: None }

@@ -39,11 +39,13 @@ fn findings(request: &mut Request<'_>) -> Result {
 
 /// Searches again, so that a link cannot describe one finding and accept another.
 fn finding(request: &mut Request<'_>) -> Result<Value> {
-    let id = request.fields.get("finding").to_ascii_lowercase();
-    let found = request
-        .ask(Question::Findings)
-        .map(|answer| json!({ "found": items(&answer["found"]).iter().find(|it| it["id"] == id) }));
-    Ok(json!({ "finding": card(found) }))
+    Ok(json!({ "finding": card(search(request).map(|found| json!({ "found": found }))) }))
+}
+
+fn search(request: &Request<'_>) -> Result<Option<Value>> {
+    let id = request.fields.get("finding").trim().to_ascii_lowercase();
+    let answer = request.ask(Question::Findings)?;
+    Ok(items(&answer["found"]).iter().find(|it| it["id"] == id).cloned())
 }
 
 fn accept(form: &Form, request: &mut Request<'_>) -> Result {
@@ -53,6 +55,13 @@ fn accept(form: &Form, request: &mut Request<'_>) -> Result {
         return Err(Failure::in_field("reason", "The value is required."));
     }
     let seconds = duration.parse().map_err(|_| Failure::in_field("duration", "Choose one."))?;
+    // The same fault would return under the same id, and the acceptance would hide it.
+    if search(request)?.is_none() {
+        return Err(Failure::new(
+            409,
+            "This finding is gone or has changed. Nothing was accepted.",
+        ));
+    }
     request.backend.call(Call::AcceptFinding { id, reason, seconds }).map(|_| form.done(request))
 }
 

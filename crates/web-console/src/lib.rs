@@ -36,7 +36,9 @@ pub use form::{REOPEN, kept_form};
 pub use need::Need;
 pub use page::{Page, pages};
 pub use question::{Deletions, List, Question};
-pub use request::{Backend, Call, Change, Grant, GrantStep, Parameters, PlannedCall, Request};
+pub use request::{
+    Backend, Call, Change, Decision, Grant, GrantStep, Parameters, PlannedCall, Request,
+};
 pub use response::{Body, Cookie, Failure, Response};
 pub use spreadsheet::line as csv_line;
 pub use templates::{Templates, asset};

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use crate::{
-    Call, Change, Page, Request, Response, Result,
+    Call, Change, Decision, Page, Request, Response, Result,
     request::{card, items, text},
 };
 
@@ -24,14 +24,15 @@ pub(crate) fn pages() -> Vec<Page> {
 
 /// Previews one decision about a group of conflicts, and applies it to the previewed ones.
 fn cause(request: &mut Request<'_>) -> Result {
-    let [id, decision, marker, preview] =
-        ["id", "decision", "Marker", "preview"].map(|name| request.fields.get(name));
+    let [id, decision, author, session, node, preview, marker] =
+        ["id", "decision", "author", "session", "node", "preview", "Marker"]
+            .map(|name| request.fields.get(name).trim());
+    let decision = Decision { id, decision, author, session, node, preview };
     if !request.posted {
-        let call = Call::PreviewConflictCause { id, decision, marker, preview };
-        return show(request, "cause.html", call);
+        return show(request, "cause.html", Call::PreviewConflictCause(decision, marker));
     }
-    let outcome = request.backend.call(Call::ResolveConflictCause { id, decision, preview })?;
-    if outcome["open_count"] != 0 {
+    let outcome = request.backend.call(Call::ResolveConflictCause(decision))?;
+    if outcome["open_count"] != 0 || outcome["resolved_count"] == 0 {
         return Ok(Response::page("cause_left.html", outcome));
     }
     Ok(Response::redirect("/console/conflicts").with_notice("Conflicts resolved."))

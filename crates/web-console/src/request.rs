@@ -51,10 +51,10 @@ pub enum Call<'a> {
     ResolveConflict { id: &'a str, choice: &'a str },
     /// `Conflicts.ListConflictCauses`.
     ListConflictCauses,
-    /// `Conflicts.PreviewConflictCause`.
-    PreviewConflictCause { id: &'a str, decision: &'a str, marker: &'a str, preview: &'a str },
+    /// `Conflicts.PreviewConflictCause`, with the marker of a page.
+    PreviewConflictCause(Decision<'a>, &'a str),
     /// `Conflicts.ResolveConflictCause`.
-    ResolveConflictCause { id: &'a str, decision: &'a str, preview: &'a str },
+    ResolveConflictCause(Decision<'a>),
     /// `Authorization.Check` with an explanation.
     Explain {
         principal: &'a str,
@@ -91,6 +91,23 @@ pub enum Call<'a> {
     Undelete(Deletions<'a>),
     /// An operation of `SignIns` or `AccessRequests`, with its JSON request.
     Operation { name: &'a str, request: &'a Value },
+}
+
+/// One decision about a group of conflicts. An empty field selects every call.
+#[derive(Clone, Copy, Debug)]
+pub struct Decision<'a> {
+    /// The cause's id.
+    pub id: &'a str,
+    /// Such as `keep`, or a side's number.
+    pub decision: &'a str,
+    /// The author of the calls.
+    pub author: &'a str,
+    /// The name of the author's session.
+    pub session: &'a str,
+    /// The node that accepted the calls.
+    pub node: &'a str,
+    /// The token of the preview.
+    pub preview: &'a str,
 }
 
 /// A change to a membership or attachment with an end.

@@ -20,6 +20,7 @@ const TEMPLATES: &[(&str, &str)] = embed! { "templates":
     "access.html",
     "audit.html",
     "base.html",
+    "calls.html",
     "cause.html",
     "cause_left.html",
     "cluster.html",

@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use crdt::{Dot, Hlc, NodeId, VersionVector};
-use model::{Author, Credential, KeyRef, Timestamp};
+use model::{Author, Credential, KeyRef, SessionHolder, Timestamp};
 use prost::Message;
 use thiserror::Error;
 
@@ -169,8 +169,14 @@ pub(crate) fn encode_author(author: &Author) -> v1::Author {
         Credential::ApiKey { key, version } => {
             C::ApiKey(v1::author::ApiKey { key: key.to_string(), version: *version })
         }
-        Credential::Session { key, issued } => {
-            C::Session(Session { key: key.to_string(), issued_ms: issued.ms() })
+        Credential::Session { key, issued, holder } => {
+            let mut session =
+                Session { key: key.to_string(), issued_ms: issued.ms(), ..Session::default() };
+            if let Some(SessionHolder { name, assumed_by }) = holder.as_deref() {
+                session.name = name.to_string();
+                session.assumed_by = assumed_by.map(|id| id.to_string()).unwrap_or_default();
+            }
+            C::Session(session)
         }
         Credential::Certificate(fingerprint) => C::Certificate(fingerprint.clone()),
         Credential::Node(node) => C::Node(*node),
@@ -188,6 +194,7 @@ pub(crate) fn decode_author(author: v1::Author) -> Option<Author> {
         C::Session(session) => Credential::Session {
             key: session.key.parse().ok()?,
             issued: Timestamp::from_ms(session.issued_ms),
+            holder: SessionHolder::new(&session.name, session.assumed_by.parse().ok()),
         },
         C::Certificate(fingerprint) => Credential::Certificate(fingerprint),
         C::Node(node) => Credential::Node(node),
@@ -221,6 +228,19 @@ mod tests {
         assert_eq!(start(&bytes), Ok((transaction.dot, transaction.meta.hlc)));
         assert_eq!(decode(&bytes), Ok(transaction));
         assert_eq!(request_id(&bytes).as_deref(), Ok("r"));
+    }
+
+    #[test]
+    fn a_session_decodes_with_and_without_its_holder() {
+        let principal = sample().meta.call.author.principal;
+        for holder in
+            [None, SessionHolder::new("job", None), SessionHolder::new("", Some(principal))]
+        {
+            let issued = Timestamp::from_ms(1);
+            let credential = Credential::Session { key: principal, issued, holder };
+            let author = Author { principal, credential };
+            assert_eq!(decode_author(encode_author(&author)), Some(author));
+        }
     }
 
     #[test]

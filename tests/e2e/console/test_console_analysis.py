@@ -1,5 +1,7 @@
 """The console's previews, findings, and answers to "Who can do this?"."""
 
+import json
+
 import lxml.html
 import pytest
 from playwright.sync_api import expect
@@ -158,6 +160,18 @@ def test_a_finding_is_accepted_and_reopened(cluster, iam, admin, new_page):
     press(page, "Reopen", "link")
     press(page, "Reopen finding")
     assert "vendor" in admin.get("findings", brief="true").text
+
+
+def test_the_old_form_of_a_fixed_finding_accepts_nothing(cluster, iam, admin):
+    role(cluster, "lapsed", "*", allow("sqs:SendMessage"))
+    link = find(admin.get("findings"), "//li[contains(., 'lapsed')]//a[.='Accept']/@href")
+    public = json.dumps(iam.get_role(RoleName="lapsed")["Role"]["AssumeRolePolicyDocument"])
+    fixed = public.replace('"*"', '"123456789012"')
+    iam.update_assume_role_policy(RoleName="lapsed", PolicyDocument=fixed)
+    sent = admin.post("findings/accept", finding=link.partition("=")[2], reason="x", duration="60")
+    assert sent.status_code == 409 and "Nothing was accepted" in sent.text
+    iam.update_assume_role_policy(RoleName="lapsed", PolicyDocument=public)
+    assert "lapsed" in admin.get("findings", brief="true").text
 
 
 def test_only_a_complete_search_passes(cluster, iam, admin):

@@ -47,9 +47,10 @@ SESSION = {
     "POST": "password mfa/totp mfa/totp/enable mfa/totp/cancel mfa/passkey signout switch-role "
     "switch-back cli",
 }
-# `test_console.py`, `test_console_partition.py`, `test_conflict_causes.py` and
-# `test_console_self_service.py` submit these forms.
+# `test_console.py`, `test_console_partition.py`, `test_conflict_causes.py`,
+# `test_console_self_service.py` and `test_console_analysis.py` submit these forms.
 SUBMITTED_ELSEWHERE = ["users/new", "conflicts/show", "conflicts/cause", "account/mfa/require"]
+SUBMITTED_ELSEWHERE += ["findings/accept"]
 # Only the requester can send this form, and needs no action for it.
 WITHDRAW = "requests/cancel"
 # A user without any permission cannot see the request behind this form.
@@ -150,7 +151,8 @@ def entity_rows():
     yield Row("findings", "writ:ListAccessFindings")
     finding, reason = {"finding": "0" * 16}, {"reason": MARKUP, "duration": "604800"}
     actions = "writ:ListAccessFindings", "writ:AcceptAccessFinding"
-    yield Row("findings/accept", *actions, finding, reason)
+    # The form searches for its finding before it accepts it.
+    yield Row("findings/accept", actions[0], actions[0], finding, reason)
     yield Row("findings/reopen", *actions, finding)
     yield Row("search", "ListRoles", None, {"q": "e"})
     yield Row("roles/revoke", None, "PutRolePolicy", role, {"subject": MARKUP})

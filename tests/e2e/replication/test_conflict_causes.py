@@ -13,7 +13,7 @@ from support.cluster import Credentials, eventually
 from support.console_pages import inspect, page_of, press, signed_in
 from support.cuts import cut, heal
 from support.operations import over_http
-from support.sign_in import ADMINISTRATOR, add_user, console
+from support.sign_in import ADMINISTRATOR, add_user, console, find
 
 MEMBER = "210987654321"
 USERS = 24
@@ -98,7 +98,8 @@ def test_a_preview_changes_nothing_and_a_repeat_finishes_a_refused_decision(clus
     outcome = run(cluster, *confirm, "--endpoint", cluster.grpc(1))["outcome"]
     assert outcome["open_count"] == 0 and works(cluster, race["new"])
     assert len(cluster.iam(1).list_user_tags(UserName="new0")["Tags"]) == len(TAGS)
-    assert run(cluster, *confirm, "--endpoint", cluster.grpc(1))["outcome"]["resolved_count"] == 0
+    again = cluster.writ(*confirm, "--endpoint", cluster.grpc(1))
+    assert again.returncode == 0 and "nothing has changed" in again.stdout
     batches = [it for it in trail.all_records(cluster, 1) if it["eventName"] == "ResolveConflicts"]
     assert sum(len(it["additionalEventData"]["resolvedConflictIds"]) for it in batches) > 1000
 
@@ -108,16 +109,36 @@ def test_a_doubted_deletion_is_rejected(cluster, race):
     cause = cause_of(cluster, "eve")["id"]
     wrong = cluster.writ("conflicts", "keep", cause, "--side", "1", "--yes")
     assert wrong.returncode == 1 and "keep or reject" in wrong.stderr
-    lost = cluster.writ("conflicts", "keep", cause).stdout.partition("access lost:")[2]
-    assert "user/svc: s3:" in lost
+    kept = cluster.writ("conflicts", "keep", cause).stdout
+    assert kept.startswith("no user, role or credential returns\n")
+    assert "user/svc: s3:" in kept.partition("access that stays withheld:")[2]
+    first, _, rest = cluster.writ("conflicts", "reject", cause).stdout.partition(cause)
+    assert f"return:\n  access key {race['svc'].access_key_id} of user svc\n  user svc\n" in first
+    assert "user svc: SCIM or console deletion by arn:" in first and "    on user eve, " in rest
     run(cluster, "conflicts", "reject", cause, "--yes")
     cluster.wait()
     assert works(cluster, race["svc"])
     assert cluster.iam(3).list_user_policies(UserName="svc")["PolicyNames"] == ["own"]
 
 
+def test_the_console_marks_a_doubted_side_and_a_known_secret(cluster, race):
+    admin = signed_in(cluster, "admin")
+    listed = {it["kind"]: it["id"] for it in run(cluster, "conflicts", "list")["conflicts"]}
+    document, key = (
+        admin.get("conflicts/show", id=listed[it]) for it in ["inline_policy", "access_key"]
+    )
+    for page in document, key:
+        doubted = find(page, "//section[.//*[@class='badge warn' and .='Doubted']]")
+        assert "changed by DisableUser, node 1" in doubted
+        assert "Reject the doubted call" in page.text and '"primary" name="choice"' not in page.text
+    assert "belongs to user/backdoor" in find(key, "//main") and "know the secret" in key.text
+
+
 def test_the_console_rejects_a_creation_and_leaves_nothing(cluster, race, new_page):
-    page = page_of(signed_in(cluster, "admin"), new_page)
+    admin = signed_in(cluster, "admin")
+    keep = {"id": cause_of(cluster, "mallory")["id"], "decision": "keep"}
+    keep["preview"] = find(admin.get("conflicts/cause", **keep), "//*[@name='preview']/@value")
+    page = page_of(admin, new_page)
     page.goto(console(cluster, 1, "conflicts"))
     inspect(page, "causes")
     press(page, "Keep all…", "link")
@@ -126,8 +147,10 @@ def test_the_console_rejects_a_creation_and_leaves_nothing(cluster, race, new_pa
     inspect(page, "cause-keep")
     press(page, "Back to the inbox", "link")
     press(page, "Reject all…", "link")
+    expect(page.get_by_text("Withheld", exact=True).first).to_be_visible()
     press(page, "Reject the doubted calls")
     expect(page.get_by_text("No open conflicts")).to_be_visible()
+    assert find(admin.post("conflicts/cause", **keep), "//h1") == "Nothing has changed"
     cluster.wait()
     with pytest.raises(ClientError, match="NoSuchEntity"):
         cluster.iam(2).get_user(UserName="backdoor")
@@ -143,6 +166,49 @@ def test_the_operator_ends_a_lockout_of_a_member_account(cluster, race):
     cluster.wait()
     assert cluster.writ("conflicts", "causes", env=ada).stdout == "no conflicts\n"
     eventually(lambda: cluster.metric(1, "writ_conflicts_withholding") == 0, 30)
+
+
+def test_one_command_decides_all_causes_of_a_node_or_a_session(cluster, race):
+    iam, names = cluster.iam(1), [f"both{number}" for number in range(3)]
+    allow = {"Effect": "Allow", "Principal": {"AWS": "123456789012"}, "Action": "sts:AssumeRole"}
+    trust = {"Version": "2012-10-17", "Statement": allow}
+    role = iam.create_role(RoleName="ci", AssumeRolePolicyDocument=json.dumps(trust))["Role"]
+    iam.attach_role_policy(RoleName="ci", PolicyArn=ADMINISTRATOR)
+    ann = make_user(iam, "ann", {"Action": "sts:AssumeRole"})[1]
+    for name in names:
+        iam.create_user(UserName=name)
+    cluster.wait()
+    cut(cluster, 2)
+    for node in 1, 2:
+        for name in names:
+            cluster.iam(node).tag_user(UserName=name, Tags=[{"Key": "site", "Value": str(node)}])
+        make_user(cluster.iam(node), "twin", {"Action": "s3:*"})
+    sts = cluster.sts(2, ann.access_key_id, ann.secret_access_key)
+    for job in "good", "bad":
+        issued = sts.assume_role(RoleArn=role["Arn"], RoleSessionName=job)["Credentials"]
+        session = (issued[it] for it in ["AccessKeyId", "SecretAccessKey", "SessionToken"])
+        cluster.iam(2, *session).create_group(GroupName=job)
+    iam.delete_access_key(UserName="ann", AccessKeyId=ann.access_key_id)
+    heal(cluster)
+    eventually(lambda: "quarantined" in cluster.writ("conflicts", "list").stdout, 60)
+    assert "role/ci (session `bad` of arn:aws:iam::123456789012:user/ann)" in (
+        cluster.writ("conflicts", "causes").stdout
+    )
+
+    def decide(*words):
+        return run(cluster, "conflicts", *words, "--yes")["outcome"]["resolved_count"]
+
+    token = run(cluster, "conflicts", "keep", "--races", "--node", "2")["preview"]["preview_token"]
+    other = cluster.writ("conflicts", "keep", "--races", "--node", "1", "--confirm", token)
+    assert other.returncode == 1 and "not from a preview of this decision" in other.stderr
+    assert decide("keep", "--races", "--node", "2") == len(names)
+    assert decide("delete-quarantined", "--node", "2") == 1
+    assert decide("keep", "--author", "role/ci", "--session", "good")
+    assert decide("reject", "--author", "user/ann")
+    cluster.wait()
+    assert causes(cluster) == []
+    assert [group["GroupName"] for group in iam.list_groups()["Groups"]] == ["good"]
+    assert iam.list_user_tags(UserName=names[0])["Tags"] == [{"Key": "site", "Value": "2"}]
 
 
 def run(cluster, *arguments):

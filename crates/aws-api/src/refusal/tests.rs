@@ -447,7 +447,7 @@ fn everything_else_has_awss_code() {
             ValidationError (400): ARN X is not valid.
             ValidationError (400): The requested DurationSeconds exceeds the MaxSessionDuration set for this role.
             ValidationError (400): The requested DurationSeconds exceeds the 1 hour session limit for roles assumed by role chaining
-            ConcurrentModification (409): Concurrent changes to the user X disagree. Write it again, or delete it, to settle them.
+            ConcurrentModification (409): Concurrent changes to the user X disagree, or one of them is doubted. `writ conflicts causes` lists the conflict and the commands that resolve it.
             InvalidClientTokenId (403): The security token included in the request is invalid.
             ServiceFailure (500): This node has no data key to encrypt a secret with."#]],
     );

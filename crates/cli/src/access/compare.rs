@@ -96,15 +96,19 @@ pub(crate) async fn ask(
 }
 
 pub(crate) fn describe(one: &AccessDifference) -> String {
+    describe_as(one, &format!("{} -> {}", word(one.before()), word(one.after())))
+}
+
+/// Describes a difference with these words for its change of verdict.
+pub(crate) fn describe_as(one: &AccessDifference, change: &str) -> String {
     let AccessDifference { principal, action, resource, action_pattern, resource_pattern, .. } =
         one;
     let direction = if one.after() == Verdict::Allow { "gain" } else { "lose" };
     if !one.undecided.is_empty() {
         return format!("{principal}: undecided, and may {direction} access: {}\n", one.undecided);
     }
-    let (before, after) = (word(one.before()), word(one.after()));
     let mut text = String::new();
-    line(&mut text, format_args!("{principal}: {action} on {resource}: {before} -> {after}"));
+    line(&mut text, format_args!("{principal}: {action} on {resource}: {change}"));
     if !one.caller.is_empty() {
         line(&mut text, format_args!("  for {}", one.caller));
     }

@@ -246,6 +246,11 @@ impl Preview {
         }
     }
 
+    /// Also compares the principals that test a changed privilege. `states` have their entities.
+    pub(super) fn with_privileges(self, privileges: Privileges, states: [Identity; 2]) -> Self {
+        Self { privileges: Some(Box::new((privileges, states))), ..self }
+    }
+
     /// Lists up to `max` gains and `max` losses for each principal.
     pub fn answer(self, analyzer: &Analyzer, max: usize) -> Effects {
         let Self {

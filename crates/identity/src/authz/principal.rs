@@ -170,6 +170,19 @@ pub struct Ctx<'a> {
     pub accounts: &'a Accounts,
 }
 
+impl Session {
+    /// Returns the credential that transactions record for this session.
+    pub(crate) fn credential(&self, key: UniqueId) -> Credential {
+        use model::UniqueIdKind::{Instance, OidcProvider, Root, SamlProvider, User};
+        let starts_chain = |id: &UniqueId| {
+            matches!(id.kind(), Some(User | Root | Instance | OidcProvider | SamlProvider))
+        };
+        let assumed_by = self.assumers.iter().map(|(_, id)| *id).find(starts_chain);
+        let holder = model::SessionHolder::new(&self.name, assumed_by);
+        Credential::Session { key, issued: self.issued, holder }
+    }
+}
+
 impl Caller {
     /// The author of a transaction that this caller makes.
     pub fn author(&self) -> Author {

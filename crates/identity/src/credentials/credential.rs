@@ -453,7 +453,7 @@ pub(crate) fn read_claims(claims: &v1::SessionClaims) -> Option<Caller> {
         authority,
     };
     let key = claims.access_key_id.parse().ok()?;
-    let credential = Credential::Session { key, issued };
+    let credential = session.credential(key);
     Some(Caller { account, principal, credential, session: Some(session) })
 }
 

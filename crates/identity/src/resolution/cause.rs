@@ -4,9 +4,14 @@
 //! it is the same at every node. A preview is a version vector: it covers a conflict only if the
 //! node that made it had all of the conflict's sides and doubters.
 
+mod describe;
+mod obstacles;
 mod plan;
 mod reject;
 mod resolve;
+mod selection;
+mod targets;
+mod warnings;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -18,16 +23,19 @@ use crdt::{Dot, Doubter, Sibling, VersionVector, covers};
 use model::{AccountId, Key, UniqueId};
 use wire::{transaction::Meta, v1};
 
+use self::describe::describe;
 pub(crate) use self::resolve::resolve;
 pub use self::{
     plan::{Decision, Plan},
     resolve::ResolveConflicts,
+    selection::Selection,
 };
-use super::{show, withheld::withholds_access};
+use super::withheld::withholds_access;
 pub use crate::call::outcome::Progress;
 use crate::{
-    Identity, Listing, Merged, Page,
+    ConflictKind, Identity, Listing, Merged, Page,
     merge::{
+        creation,
         inbox::{Hash, Subject},
         over_limit,
     },
@@ -35,14 +43,10 @@ use crate::{
     recycle_bin::twins,
     state::{
         conflict::{ConflictId, NotAConflictId},
-        entity::Entity,
-        field::{self, HEAD},
+        field,
         index::differ,
     },
 };
-
-/// The most pairs of an author and an action that the description of a cause lists.
-const CALLS_MAX: usize = 100;
 
 /// Names a group of conflicts: 20 hexadecimal digits, equal at every node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -96,7 +100,9 @@ impl Identity {
         }
         let Listing { items, next } =
             page.cut(groups.into_iter().map(|(id, members)| (id.to_string(), members)));
-        Listing { items: items.iter().filter_map(|group| describe(self, group)).collect(), next }
+        let every_call = Selection::default();
+        let items = items.iter().filter_map(|group| describe(self, group, &every_call));
+        Listing { items: items.collect(), next }
     }
 
     /// Returns the account that has open conflicts of this cause.
@@ -155,6 +161,11 @@ impl Race<'_> {
             Self::Other => "other",
         }
     }
+}
+
+/// Returns the cause of an open conflict.
+pub(super) fn of(identity: &dyn Merged, id: ConflictId, subject: &Subject) -> CauseId {
+    Member::new(identity, id, subject).cause
 }
 
 fn members(identity: &dyn Merged, account: Option<AccountId>) -> impl Iterator<Item = Member<'_>> {
@@ -228,74 +239,18 @@ fn doubted<'a>(
     sides.iter().filter_map(move |side| Some((side, identity.doubts().doubter(&key, &side.dot)?)))
 }
 
+/// Returns the slots of the credential, SCP and entity that a slot is a part of.
+fn wholes(key: &Key) -> impl Iterator<Item = Key> {
+    use ConflictKind::{Description, GuardRailTag};
+    let is_scps = matches!(ConflictKind::of(key.field.tag), Description | GuardRailTag);
+    // A tag's qualifier starts with the id of its SCP.
+    let scp = key.field.qualifier.split(' ').next().filter(|id| is_scps && !id.is_empty());
+    let scp = scp.map(|id| Key::new(key.account, key.id, field::GUARD_RAIL.tag(), id));
+    scp.into_iter().chain(creation::wholes(key))
+}
+
 fn name(dot: &Dot) -> crdt::Name {
     (dot.actor, dot.counter)
-}
-
-/// Describes the conflicts of one cause. Returns `None` if there are none.
-fn describe(identity: &dyn Merged, group: &[Member<'_>]) -> Option<v1::ConflictCause> {
-    let first = group.first()?;
-    let call = |dot: &Dot, meta: &Meta| call(identity, first.account, dot, meta);
-    let changes = match first.race {
-        Race::Doubt => {
-            let all = group.iter().flat_map(|member| changes(identity, member.subject));
-            let all = BTreeMap::from_iter(all.map(|change| (name(&change.dot), change)));
-            all.values().take(CALLS_MAX).map(|it| call(&it.dot, &it.meta)).collect()
-        }
-        Race::Calls(sides) => sides.iter().map(|side| call(&side.dot, &side.meta)).collect(),
-        Race::Other => {
-            let keys = slots(identity, first.subject);
-            let keys = keys.iter().filter(|key| key.field.tag != HEAD.tag());
-            let sides = keys.flat_map(|key| identity.slot(&key.to_bytes()));
-            sides.take(CALLS_MAX).map(|side| call(&side.dot, &side.meta)).collect()
-        }
-    };
-    let (mut seen, mut calls) = (BTreeSet::new(), BTreeMap::new());
-    let keys = group.iter().flat_map(|member| slots(identity, member.subject));
-    for (side, _) in keys.flat_map(|key| doubted(identity, &key)) {
-        if seen.insert(name(&side.dot)) {
-            let made = &side.meta.call;
-            let like = (made.author.principal, &*made.action, side.dot.actor);
-            let known = calls
-                .entry(like)
-                .or_insert_with(|| v1::CauseCall { count: 0, ..call(&side.dot, &side.meta) });
-            (known.count, known.at_ms) = (known.count + 1, known.at_ms.min(side.meta.hlc.ms()));
-        }
-    }
-    let kinds = group.iter().filter_map(|member| identity.inbox().kind_of(member.subject));
-    Some(v1::ConflictCause {
-        id: first.cause.to_string(),
-        account_id: first.account.to_string(),
-        kind: first.race.word().to_owned(),
-        changes,
-        doubted_calls: calls.into_values().take(CALLS_MAX).collect(),
-        doubted_call_count: count(seen.len()),
-        conflict_count: count(group.len()),
-        withholding_count: count(kinds.filter(|kind| withholds_access(*kind)).count()),
-    })
-}
-
-fn call(identity: &dyn Merged, account: AccountId, dot: &Dot, meta: &Meta) -> v1::CauseCall {
-    v1::CauseCall {
-        node: dot.actor.0,
-        author: author(identity, account, meta),
-        action: show::cut(&meta.call.action),
-        at_ms: meta.hlc.ms(),
-        count: 1,
-    }
-}
-
-/// Returns the ARN of a call's author, or its unique id if it was deleted.
-fn author(identity: &dyn Merged, account: AccountId, meta: &Meta) -> String {
-    if let Some(holder) = crate::console::link::holder(&meta.call.action) {
-        return holder;
-    }
-    let id = meta.call.author.principal;
-    // The root user of the management account can doubt the writes of a member account.
-    let manager = identity.organization().map(crate::Organization::management);
-    let manager = manager.filter(|manager| UniqueId::root(*manager) == id);
-    let account = manager.or_else(|| identity.index().account_of(id)).unwrap_or(account);
-    show::known_arn(identity, Entity { account, id }).unwrap_or_else(|| id.to_string())
 }
 
 fn count(number: usize) -> u32 {

@@ -5,8 +5,7 @@
 //!
 //! **Must not know:** how a conflict is settled.
 
-use crdt::{Doubter, Sibling};
-use model::{Credential, Key, Timestamp, UniqueId, UniqueIdKind, instance::fingerprint};
+use model::{Key, Timestamp, UniqueId, UniqueIdKind, instance::fingerprint};
 use wire::{
     Call, Message,
     transaction::{Meta, Transaction},
@@ -14,14 +13,14 @@ use wire::{
 };
 
 use super::{
-    Choice, Conflict, ConflictEntity, ResolutionOption, Review, ReviewedWrite, Side,
+    Choice, Conflict, ConflictEntity, ResolutionOption, Review, ReviewedWrite, Side, cause,
+    side::{credential, side},
     ways::{self, Slot},
     withheld::{of_slot, withheld},
 };
 use crate::{
     Merged, NameKey,
     authz::effective::PolicyRef,
-    console::link::holder as link_holder,
     directory::profile,
     iam::{context_provider::ContextProvider, timed::may_be_lost, user_status::BY_DIRECTORY},
     import::LOAD_POLICIES,
@@ -41,14 +40,15 @@ const VALUE_CHARS_MAX: usize = 256;
 
 /// A conflict as it is shown.
 pub(super) fn conflict(identity: &dyn Merged, id: ConflictId, subject: &Subject) -> Conflict {
-    let ways_out = ways_out(identity, subject);
+    let (ways_out, cause) = (ways_out(identity, subject), cause::of(identity, id, subject));
     match subject {
         Subject::Slot(key) => {
             let slot = Slot::of(key);
             let siblings = identity.slot(&key.to_bytes());
-            let show = |sibling| side(identity, &slot, sibling);
+            let show = |sibling| side(identity, key, sibling);
             Conflict {
                 id,
+                cause,
                 kind: slot.kind,
                 entity: entity(identity, slot.entity),
                 field: field(identity, &slot),
@@ -72,6 +72,7 @@ pub(super) fn conflict(identity: &dyn Merged, id: ConflictId, subject: &Subject)
             let nobody = Entity { account: name.account, id: UniqueId::root(name.account) };
             Conflict {
                 id,
+                cause,
                 kind: word,
                 entity: entity(identity, of.unwrap_or(nobody)),
                 field: format!("the name `{}`", cut(&name.fold)),
@@ -84,6 +85,7 @@ pub(super) fn conflict(identity: &dyn Merged, id: ConflictId, subject: &Subject)
             let owner = Entity { account: counted.account, id: counted.owner };
             Conflict {
                 id,
+                cause,
                 kind: ConflictKind::OverLimit,
                 entity: entity(identity, owner),
                 field: counted.words(),
@@ -108,7 +110,8 @@ fn all_over(identity: &dyn Merged, counted: &Counted) -> Vec<Side> {
         given.map(move |sibling| Side {
             value: value.clone(),
             document: None,
-            ..side(identity, &slot, sibling)
+            doubt: None,
+            ..side(identity, key, sibling)
         })
     });
     sides.collect()
@@ -239,7 +242,8 @@ pub(super) fn field(identity: &dyn Merged, slot: &Slot<'_>) -> String {
         ConflictKind::Existence => "whether it exists".to_owned(),
         ConflictKind::Name => "name".to_owned(),
         ConflictKind::Path => "path".to_owned(),
-        ConflictKind::Description => "description".to_owned(),
+        ConflictKind::Description if slot.qualifier().is_empty() => "description".to_owned(),
+        ConflictKind::Description => format!("description of SCP {}", cut(slot.qualifier())),
         ConflictKind::MaxSessionDuration => "maximum session duration".to_owned(),
         ConflictKind::TrustPolicy => "trust policy".to_owned(),
         ConflictKind::Tag => format!("tag `{}`", cut(slot.qualifier())),
@@ -291,43 +295,17 @@ pub(super) fn field(identity: &dyn Merged, slot: &Slot<'_>) -> String {
         ConflictKind::TokenKey => format!("token key {}", cut(slot.qualifier())),
         ConflictKind::RootFeature => format!("feature {}", cut(slot.qualifier())),
         ConflictKind::TokenVersion => "version of STS tokens".to_owned(),
-        ConflictKind::GuardRail => format!("guard rail {}", cut(slot.qualifier())),
+        ConflictKind::GuardRail => format!("SCP {}", cut(slot.qualifier())),
         ConflictKind::GuardRailEdge => {
-            format!("guard rail {} at {}", cut(slot.qualifier()), place())
+            format!("SCP {} at {}", cut(slot.qualifier()), place())
         }
         ConflictKind::FullAccess => format!("full access at {}", place()),
-        ConflictKind::GuardRailTag => format!("tag of guard rail {}", cut(slot.qualifier())),
+        ConflictKind::GuardRailTag => format!("tag of SCP {}", cut(slot.qualifier())),
         ConflictKind::AccountProperty => format!("property {}", cut(slot.qualifier())),
         ConflictKind::Rivals
         | ConflictKind::Quarantined
         | ConflictKind::OverLimit
         | ConflictKind::Unknown => field::UNNAMED.to_owned(),
-    }
-}
-
-pub(super) fn side(identity: &dyn Merged, slot: &Slot<'_>, sibling: &Sibling<Meta>) -> Side {
-    let Meta { hlc, call } = &*sibling.meta;
-    let Call { author, action } = &**call;
-    let account = identity.index().account_of(author.principal);
-    let account = account.unwrap_or(slot.entity.account);
-    let (mut value, document) = value(identity, slot, sibling.value.as_deref());
-    if let Some(Doubter { dot, meta }) = identity.doubts().doubter(&slot.key(), &sibling.dot) {
-        let subject = if &**action == "Undelete" { "the entity or " } else { "" };
-        let (action, node) = (cut(&meta.call.action), dot.actor);
-        value +=
-            &format!("; doubted: {subject}its author's right was changed by {action}, node {node}");
-    }
-    Side {
-        node: sibling.dot.actor,
-        seq: sibling.dot.counter,
-        author: author.principal,
-        author_arn: link_holder(action)
-            .or_else(|| known_arn(identity, Entity { account, id: author.principal })),
-        credential: credential(&author.credential),
-        at: Timestamp::from_ms(hlc.ms()),
-        action: cut(action),
-        value,
-        document,
     }
 }
 
@@ -388,18 +366,9 @@ fn named(identity: &dyn Merged, entity: Entity, role: &str) -> Vec<Side> {
     let siblings = identity.slot(&key.to_bytes());
     let arn = identity.face(entity).arn;
     let value = format!("{arn} ({}{role})", entity.id);
-    let show = |sibling| Side { value: value.clone(), ..side(identity, &Slot::of(&key), sibling) };
+    let show =
+        |sibling| Side { value: value.clone(), doubt: None, ..side(identity, &key, sibling) };
     siblings.iter().map(show).collect()
-}
-
-fn credential(credential: &Credential) -> String {
-    match credential {
-        Credential::AccessKey(key) => format!("access key {key}"),
-        Credential::ApiKey { key, .. } => format!("API key {key}"),
-        Credential::Session { key, issued } => format!("session {key} of {issued}"),
-        Credential::Certificate(_) => "a certificate".to_owned(),
-        Credential::Node(node) => format!("node {node}"),
-    }
 }
 
 /// What a side says, and the text of a document.
@@ -408,7 +377,7 @@ pub(super) fn value(
     slot: &Slot<'_>,
     bytes: Option<&[u8]>,
 ) -> (String, Option<String>) {
-    let Some(bytes) = bytes else { return ("removed".to_owned(), None) };
+    let Some(bytes) = bytes else { return (absence(slot.kind).to_owned(), None) };
     if field::of(&slot.key()).document().is_some() {
         let text = v1::Document::decode(bytes).ok().map(|document| document.text);
         let chars = text.as_ref().map(|text| text.chars().count());
@@ -416,6 +385,12 @@ pub(super) fn value(
         return (words.unwrap_or_else(unreadable), text);
     }
     (words(identity, slot, bytes).map_or_else(unreadable, |words| cut(&words)), None)
+}
+
+/// Two fields store a restriction, so their removal gives access.
+fn absence(kind: ConflictKind) -> &'static str {
+    let own = [(ConflictKind::UserDisabled, "enabled"), (ConflictKind::FullAccess, "attached")];
+    own.into_iter().find(|(of, _)| *of == kind).map_or("removed", |(_, word)| word)
 }
 
 fn unreadable() -> String {

@@ -9,7 +9,8 @@ use model::{AccountId, Key};
 
 use super::{
     ConflictEntity, Side,
-    show::{entity, field, side},
+    show::{entity, field},
+    side::side,
     ways::Slot,
 };
 use crate::{
@@ -92,7 +93,7 @@ impl Identity {
             survival,
             entity: entity(self, slot.entity),
             field: field(self, &slot),
-            by: by.map(|sibling| Side { document: None, ..side(self, &slot, sibling) }).collect(),
+            by: by.map(|sibling| Side { document: None, ..side(self, key, sibling) }).collect(),
         })
     }
 }

@@ -174,7 +174,7 @@ fn versions_that_a_merge_brought_over_the_limit_are_deleted_by_a_call_of_ones_ow
                 policy_version: policy P, version `v5`
                   node 1, 123456789012:root, CreatePolicyVersion: a document of 99 characters
                   node 2, 123456789012:root, CreatePolicyVersion: a document of 99 characters
-                  node 2, 123456789012:root, DeletePolicyVersion: removed; doubted: its author's right was changed by CreatePolicyVersion, node 1
+                  node 2, 123456789012:root, DeletePolicyVersion: removed; doubted: its author is valid, but the call or one that it needed raced CreatePolicyVersion, node 1
                   withheld: access unless all sides allow it and none denies it
                   1: iam:CreatePolicyVersion
                   2: iam:CreatePolicyVersion

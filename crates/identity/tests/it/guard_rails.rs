@@ -364,7 +364,7 @@ fn a_guard_rail_stands_that_somebody_detached_who_might_not() {
             may arn:aws:iam::222222222222:user/eve s3:GetObject *
                 Allow
             conflicts
-                guard_rail_attachment: account 123456789012, guard rail p-oposj7nxjcbk at 222222222222
+                guard_rail_attachment: account 123456789012, SCP p-oposj7nxjcbk at 222222222222
                   node 1, 123456789012:root, AttachGuardRail: attached
                   node 2, 123456789012:user/mgr, DetachGuardRail: removed; doubted: its author's right was changed by DeleteUserPolicy, node 1
                   withheld: its allows; its denies still apply
@@ -439,14 +439,14 @@ fn a_contested_guard_rail_is_attached_nowhere_before_it_is_settled() {
             root AttachGuardRail key4 222222222222
                 ConcurrentModification { noun: Policy, name: "p-oposj7nxjcbk" }
             conflicts
-                description: account 123456789012, description
+                description: account 123456789012, description of SCP p-oposj7nxjcbk
                   node 1, 123456789012:root, CreateGuardRail: 
-                  node 2, 123456789012:root, DeleteGuardRail: removed; doubted: its author's right was changed by UpdateGuardRail, node 1
+                  node 2, 123456789012:root, DeleteGuardRail: removed; doubted: its author is valid, but the call or one that it needed raced organizations:UpdatePolicy, node 1
                   withheld: nothing
                   1: organizations:UpdatePolicy
-                guard_rail: account 123456789012, guard rail p-oposj7nxjcbk
+                guard_rail: account 123456789012, SCP p-oposj7nxjcbk
                   node 1, 123456789012:root, UpdateGuardRail: a document of 99 characters
-                  node 2, 123456789012:root, DeleteGuardRail: removed; doubted: its author's right was changed by UpdateGuardRail, node 1
+                  node 2, 123456789012:root, DeleteGuardRail: removed; doubted: its author is valid, but the call or one that it needed raced organizations:UpdatePolicy, node 1
                   withheld: access unless all sides allow it and none denies it
                   1: organizations:CreatePolicy
                   remove: organizations:DeletePolicy
@@ -491,16 +491,16 @@ fn policies_of_who_manages_may_ask_for_tags_of_guard_rails() {
             mgr UpdateGuardRail key4 deny:ec2:*
                 AccessDenied { message: "User: arn:aws:iam::123456789012:user/mgr is not authorized to perform: organizations:UpdatePolicy on resource: arn:aws:organizations::123456789012:policy/o-emcrh5mqx5/service_control_policy/p-oposj7nxjcbk because no identity-based policy allows the organizations:UpdatePolicy action" }
             conflicts
-                guard_rail_tag: account 123456789012, tag of guard rail p-oposj7nxjcbk team
+                guard_rail_tag: account 123456789012, tag of SCP p-oposj7nxjcbk team
                   node 1, 123456789012:root, TagGuardRail: team=b
                   node 2, 123456789012:root, TagGuardRail: team=a
                   withheld: access conditional on the tag
                   1: organizations:TagResource
                   2: organizations:TagResource
                   remove: organizations:UntagResource
-                guard_rail: account 123456789012, guard rail p-oposj7nxjcbk
+                guard_rail: account 123456789012, SCP p-oposj7nxjcbk
                   node 1, 123456789012:root, CreateGuardRail: a document of 101 characters
-                  node 1, 123456789012:user/mgr, UpdateGuardRail: a document of 99 characters; doubted: its author's right was changed by TagGuardRail, node 2
+                  node 1, 123456789012:user/mgr, UpdateGuardRail: a document of 99 characters; doubted: its author's right was changed by organizations:TagResource, node 2
                   withheld: access unless all sides allow it and none denies it
                   1: organizations:UpdatePolicy
                   2: organizations:UpdatePolicy

@@ -348,14 +348,15 @@ impl History {
         let mut said = String::new();
         for brief in identity.conflicts(account, &Page::default()).items {
             let whole = identity.conflict(account, brief.id).unwrap();
-            let Conflict { id: _, kind, entity, field, sides, withheld, ways_out } = &whole;
+            let Conflict { id: _, cause: _, kind, entity, field, sides, withheld, ways_out } =
+                &whole;
             let ConflictEntity { noun, name, arn: _, id: _ } = entity;
             let name = if name.starts_with("AKIA") { "AKIA…" } else { name };
             write!(said, "\n    {}: {noun} {name}, {field}", kind.word()).unwrap();
             for side in sides {
-                let Side { node, seq: _, author: _, author_arn, action, value, .. } = side;
+                let Side { node, seq: _, author: _, author_arn, action, .. } = side;
                 let author = author_arn.as_ref().map_or("nobody", |arn| &arn[13..]);
-                let value = hide(value);
+                let value = hide(&side.label());
                 write!(said, "\n      node {}, {author}, {action}: {value}", node.0).unwrap();
             }
             write!(said, "\n      withheld: {withheld}").unwrap();

@@ -4,6 +4,7 @@
 //! every event, and a slow watcher learns how many events it missed.
 
 pub(crate) mod causes;
+mod decision;
 pub(crate) mod messages;
 
 use identity::{

@@ -213,8 +213,7 @@ fn fate(fate: &Fate) -> v1::survival::Fate {
         Survival::Contested => v1::survival::fate::State::Contested,
     };
     let by = by.iter().map(|side| {
-        let author = side.author_arn.clone().unwrap_or_else(|| side.author.to_string());
-        format!("{} by {author} at node {}: {}", side.action, side.node, side.value)
+        format!("{} by {} at node {}: {}", side.call, side.person, side.node, side.label())
     });
     let what = format!("{} {}, {field}", entity.noun, entity.name);
     v1::survival::Fate { state: state.into(), what, by: by.collect() }

@@ -11,15 +11,16 @@ use model::{AccountId, Key};
 use wire::{transaction::Meta, v1};
 
 use super::{
-    CauseId, Member, Race, author, describe, doubted, members, reject, resolve::BATCH_MAX,
+    CauseId, Member, Race, Selection, describe, doubted, members, obstacles, reject,
+    resolve::BATCH_MAX, selection::Outcome, warnings, wholes,
 };
 use crate::{
     ConflictId, ConflictKind, Listing, Merged, Page,
-    credentials::reencrypt::holds_secret,
     merge::{creation, inbox::Subject},
     recycle_bin::{raced::DoubtedStep, twins},
     resolution::{
-        consequences, show,
+        caller, consequences, show,
+        side::is_secret_known,
         ways::{self, Slot},
     },
     state::{
@@ -31,17 +32,17 @@ use crate::{
 /// The most parts that the preview of one deletion names.
 const PARTS_SHOWN_MAX: usize = 20;
 
-const DISAGREES: &str = "another call changed this item too";
+const DISAGREES: &str = "another call changed this item too: resolve this conflict by itself";
 const NO_SUCH_SIDE: &str = "the decision does not fit this conflict";
 const STAYS_DISABLED: &str = "; the user is disabled, as a concurrent call asked";
 const MOVES: &str = "; the restriction moves to the undeleted entity";
 const LOSES_CHANGE: &str = "the undelete lacks a concurrent change of the deleted entity, such as \
     a tag: reject it, and undelete again";
-const NO_WAY: &str = "no resolution can write this value";
+pub(super) const NO_WAY: &str = "no resolution can write this value";
 const REPEAT_REMOVAL: &str =
     "undoing the rename would lose the removal: repeat the removal, and then keep the rename";
 
-/// An administrator's decision about all conflicts of one cause.
+/// An administrator's decision about all selected conflicts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Decision {
@@ -51,12 +52,17 @@ pub enum Decision {
     Reject,
     /// Of calls that are not doubted, the one with this number takes effect. The first is 1.
     Side(usize),
+    /// Of calls that are not doubted, the selected one takes effect.
+    SelectedSide,
+    /// The quarantined entities that the selected calls named are deleted.
+    Delete,
 }
 
-/// The open conflicts of one cause that a preview covers, with the result of a decision for each.
+/// The selected conflicts that a preview covers, with the result of a decision for each.
 pub struct Plan<'a> {
     identity: &'a dyn Merged,
     members: Vec<Member<'a>>,
+    selection: Selection,
     decision: Decision,
 }
 
@@ -64,25 +70,32 @@ pub struct Plan<'a> {
 pub(crate) type Results = BTreeMap<Key, Option<Value>>;
 
 impl<'a> Plan<'a> {
-    /// Collects the conflicts that a node showed when it had applied just `previewed`.
+    /// Collects the conflicts of one cause that a node showed when it had applied just `previewed`.
     pub fn new(
         identity: &'a dyn Merged,
         (account, cause): (AccountId, CauseId),
         decision: Decision,
         previewed: &VersionVector,
     ) -> Self {
-        let is_own =
-            |member: &Member<'_>| member.cause == cause && member.is_covered(identity, previewed);
-        Self {
-            identity,
-            members: members(identity, Some(account)).filter(is_own).collect(),
-            decision,
-        }
+        Self::select(identity, (account, cause.into()), decision, previewed)
     }
 
-    /// Describes the cause. Returns `None` if none of its conflicts is open.
+    /// Collects the selected conflicts of any number of causes, in one pass over the inbox.
+    pub fn select(
+        identity: &'a dyn Merged,
+        (account, selection): (AccountId, Selection),
+        decision: Decision,
+        previewed: &VersionVector,
+    ) -> Self {
+        let selected = members(identity, Some(account))
+            .filter_map(|member| selection.select(identity, member, decision));
+        let members = selected.filter(|member| member.is_covered(identity, previewed)).collect();
+        Self { identity, members, selection, decision }
+    }
+
+    /// Describes the selected calls. Returns `None` if none of their conflicts is open.
     pub fn cause(&self) -> Option<v1::ConflictCause> {
-        describe(self.identity, &self.members)
+        describe(self.identity, &self.members, &self.selection)
     }
 
     /// Returns the number of conflicts.
@@ -92,11 +105,19 @@ impl<'a> Plan<'a> {
 
     /// Returns the reason if the decision cannot apply to this kind of cause.
     pub fn misfit(&self) -> Option<String> {
-        match (self.members.first()?.race, self.decision) {
-            (Race::Doubt, Decision::Keep | Decision::Reject) | (Race::Other, _) => None,
-            (Race::Doubt, Decision::Side(_)) => {
+        let first = self.members.first()?;
+        let is_quarantine =
+            self.identity.inbox().kind_of(first.subject) == Some(ConflictKind::Quarantined);
+        match (first.race, self.decision) {
+            (Race::Doubt, Decision::Keep | Decision::Reject)
+            | (Race::Calls(_), Decision::SelectedSide) => None,
+            (Race::Doubt, _) => {
                 Some("these calls are doubted: keep or reject them, without a side".to_owned())
             }
+            (Race::Other, Decision::Delete) if !is_quarantine => {
+                Some("no entity of this cause has lost its name".to_owned())
+            }
+            (Race::Other, _) => None,
             (Race::Calls(sides), Decision::Side(number)) if (1..=sides.len()).contains(&number) => {
                 None
             }
@@ -109,16 +130,23 @@ impl<'a> Plan<'a> {
 
     /// Describes one page of the conflicts, by id.
     pub fn items(&self, page: &Page) -> Listing<v1::PlannedResolution> {
-        let all = self.members.iter().map(|member| (member.id.to_string(), member));
-        let (Listing { items, next }, results) = (page.cut(all), self.results());
-        Listing { items: items.into_iter().map(|one| self.item(one, &results)).collect(), next }
+        let outcomes = self.outcomes(self.decision);
+        let all = self.members.iter().zip(&outcomes).map(|one| (one.0.id.to_string(), one));
+        let (Listing { items, next }, results) = (page.cut(all), self.results_of(&outcomes));
+        let item = |(member, outcome)| self.item(member, outcome, &results);
+        Listing { items: items.into_iter().map(item).collect(), next }
+    }
+
+    /// Lists the principals and credentials that return, and the revocations that are undone.
+    pub fn warnings(&self) -> v1::PreviewWarnings {
+        warnings::of(self.identity, (&self.members, self.decision), &self.results())
     }
 
     /// Returns the conflicts that have a result, in batches. A batch rarely depends on a later one.
     pub fn batches(&self) -> Vec<Vec<ConflictId>> {
         let mut stages: BTreeMap<_, Vec<ConflictId>> = BTreeMap::new();
-        for member in &self.members {
-            if let Ok((key, value)) = member.result(self.identity, self.decision) {
+        for (member, outcome) in self.members.iter().zip(self.outcomes(self.decision)) {
+            if let Some((key, value)) = outcome.iter().flatten().next() {
                 // A later cause against one kept call must not withhold the others.
                 let call = consequences::kept_call(self.identity, key, value.as_ref());
                 stages.entry((Stage::of(key, value.as_ref()), call)).or_default().push(member.id);
@@ -129,34 +157,39 @@ impl<'a> Plan<'a> {
 
     /// Returns the slots that the decision writes, with the parts of each entity that it deletes.
     pub(crate) fn results(&self) -> Results {
-        self.results_of(self.decision)
+        self.results_of(&self.outcomes(self.decision))
     }
 
     /// Returns the results of each other decision.
     pub(crate) fn alternatives(&self) -> Vec<Results> {
+        let sides = self.members.iter().map(|member| match member.race {
+            Race::Calls(sides) => sides.len(),
+            Race::Doubt | Race::Other => 0,
+        });
         let all = match self.members.first().map(|member| member.race) {
             Some(Race::Doubt) => vec![Decision::Keep, Decision::Reject],
-            Some(Race::Calls(sides)) => (1..=sides.len()).map(Decision::Side).collect(),
-            Some(Race::Other) | None => Vec::new(),
+            _ => (1..=sides.max().unwrap_or_default()).map(Decision::Side).collect(),
         };
         let others = all.into_iter().filter(|other| *other != self.decision);
-        others.map(|other| self.results_of(other)).collect()
+        others.map(|other| self.results_of(&self.outcomes(other))).collect()
     }
 
     pub(crate) fn identity(&self) -> &'a dyn Merged {
         self.identity
     }
 
-    fn results_of(&self, decision: Decision) -> Results {
+    /// Returns one outcome for each member.
+    fn outcomes(&self, decision: Decision) -> Vec<Outcome> {
+        let Self { identity, members, selection, decision: _ } = self;
+        let mut all =
+            Vec::from_iter(members.iter().map(|it| selection.outcome(*identity, it, decision)));
+        obstacles::add(*identity, members, &mut all);
+        all
+    }
+
+    fn results_of(&self, outcomes: &[Outcome]) -> Results {
         let identity = self.identity;
-        let chosen = self.members.iter().filter_map(|one| one.result(identity, decision).ok());
-        // A value without a way can still be written together with its entity.
-        let is_possible = |(key, value): &(&Key, Option<Value>)| {
-            !creation::is_whole(key.field.tag)
-                || ways::way(identity, &Slot::of(key), value.as_deref()).is_some()
-        };
-        let mut results: Results =
-            chosen.filter(is_possible).map(|(key, value)| (key.clone(), value)).collect();
+        let mut results: Results = outcomes.iter().flatten().flatten().cloned().collect();
         let deleted = results.iter().filter(|(key, value)| is_deletion(key, value.as_ref()));
         let parts = deleted.flat_map(|(key, _)| ways::parts(identity, Slot::of(key).entity));
         let parts: Vec<Key> = parts.collect();
@@ -172,7 +205,12 @@ impl<'a> Plan<'a> {
         results
     }
 
-    fn item(&self, member: &Member<'_>, results: &Results) -> v1::PlannedResolution {
+    fn item(
+        &self,
+        member: &Member<'_>,
+        outcome: &Outcome,
+        results: &Results,
+    ) -> v1::PlannedResolution {
         let (identity, shown) =
             (self.identity, show::conflict(self.identity, member.id, member.subject));
         let mut item = v1::PlannedResolution {
@@ -187,21 +225,23 @@ impl<'a> Plan<'a> {
         let Subject::Slot(key) = member.subject else {
             let actions: Vec<_> = shown.ways_out.into_iter().flat_map(|way| way.actions).collect();
             let calls = format!("call one of: {}", actions.join(", "));
-            item.obstacle = match member.race {
-                Race::Doubt => format!("if it outlasts the others, {calls}"),
-                Race::Calls(_) | Race::Other => calls,
-            };
+            match (member.race, outcome) {
+                (Race::Doubt, _) => item.obstacle = format!("if it outlasts the others, {calls}"),
+                (_, Ok(heads)) => self.add_deletions(heads, &mut item),
+                (_, Err(NO_WAY)) => item.obstacle = calls,
+                (_, Err(obstacle)) => item.obstacle = (*obstacle).to_owned(),
+            }
             return item;
         };
         let slot = Slot::of(key);
         let is_removed = |whole: Key| matches!(results.get(&whole), Some(None));
-        let value = match (results.get(key), member.result(identity, self.decision)) {
-            _ if creation::wholes(key).any(is_removed) => {
+        let value = match (results.get(key), outcome) {
+            _ if wholes(key).any(is_removed) => {
                 return v1::PlannedResolution { result: "removed".to_owned(), ..item };
             }
             (Some(value), _) => value.as_ref(),
             (None, Err(obstacle)) => {
-                return v1::PlannedResolution { obstacle: obstacle.to_owned(), ..item };
+                return v1::PlannedResolution { obstacle: (*obstacle).to_owned(), ..item };
             }
             (None, Ok(_)) => return v1::PlannedResolution { obstacle: NO_WAY.to_owned(), ..item },
         };
@@ -215,17 +255,48 @@ impl<'a> Plan<'a> {
             item.result += if value.is_some() { STAYS_DISABLED } else { MOVES };
         }
         if is_deletion(key, value) {
-            add_parts(identity, slot.entity, &mut item);
+            self.add_parts(slot.entity, &mut item);
         }
         let mut kept = doubted(identity, key).filter(|(side, _)| side.value.as_ref() == value);
-        if value.is_some()
-            && is_credential(key)
-            && !sound(identity, key).any(|side| side.value.as_ref() == value)
-            && let Some((side, _)) = kept.next()
-        {
-            item.secret_known_to = author(identity, key.account, &side.meta);
+        if let Some((side, _)) = kept.next().filter(|it| is_secret_known(identity, key, it.0)) {
+            item.secret_known_to = caller::person(identity, key.account, &side.meta);
         }
         item
+    }
+
+    /// Describes the deletion of the entities that lost one name.
+    fn add_deletions(&self, heads: &[(Key, Option<Value>)], item: &mut v1::PlannedResolution) {
+        let ids = Vec::from_iter(heads.iter().map(|(head, _)| head.id.as_str()));
+        item.result = format!("the quarantined {} is deleted", ids.join(" and "));
+        for slot in heads.iter().map(|(head, _)| Slot::of(head)) {
+            let deletion = ways::way(self.identity, &slot, None);
+            item.actions.extend(deletion.into_iter().flat_map(|way| way.actions()));
+            self.add_parts(slot.entity, item);
+        }
+    }
+
+    /// Adds the parts that go with a deleted entity, and their actions. The plan's other conflicts
+    /// are items of their own.
+    fn add_parts(&self, entity: Entity, item: &mut v1::PlannedResolution) {
+        let identity = self.identity;
+        // The members are in the order of their ids.
+        let is_member = |id| self.members.binary_search_by_key(&id, |member| member.id).is_ok();
+        let mut parts = ways::parts(identity, entity);
+        parts.retain(|it| {
+            !identity.inbox().id_of(&Subject::Slot(it.clone())).is_some_and(is_member)
+        });
+        let ways = parts.iter().filter_map(|part| ways::way(identity, &Slot::of(part), None));
+        item.actions.extend(ways.flat_map(|way| way.actions()).collect::<BTreeSet<_>>());
+        for part in parts.iter().take(PARTS_SHOWN_MAX) {
+            let slot = Slot::of(part);
+            let owner = show::entity(identity, slot.entity);
+            item.also_removes.push(match part.field.tag == ACCESS_KEY.tag() {
+                true => format!("access key {}", owner.name),
+                false => format!("{} {}: {}", owner.noun, owner.name, show::field(identity, &slot)),
+            });
+        }
+        let more = parts.len().saturating_sub(PARTS_SHOWN_MAX);
+        item.also_removes.extend((more > 0).then(|| format!("{more} more")));
     }
 }
 
@@ -338,38 +409,4 @@ pub(super) fn agreed<'a>(
     } else {
         Err(DISAGREES)
     }
-}
-
-/// Returns true if the author of a write to this slot may hold a secret that it accepts.
-fn is_credential(key: &Key) -> bool {
-    let public = [
-        ConflictKind::ServiceCredential,
-        ConflictKind::LoginProfile,
-        ConflictKind::SshPublicKey,
-        ConflictKind::SigningCertificate,
-        ConflictKind::InstanceRegistration,
-        ConflictKind::InstanceKey,
-    ];
-    let kind = ConflictKind::of(key.field.tag);
-    // The node generates a token key, and shows it to no caller.
-    public.contains(&kind) || holds_secret(&key.to_bytes()) && kind != ConflictKind::TokenKey
-}
-
-/// Adds the parts that go with a deleted entity, and their actions. Parts that are in conflict are
-/// items of their own.
-fn add_parts(identity: &dyn Merged, entity: Entity, item: &mut v1::PlannedResolution) {
-    let mut parts = ways::parts(identity, entity);
-    parts.retain(|part| identity.inbox().id_of(&Subject::Slot(part.clone())).is_none());
-    let ways = parts.iter().filter_map(|part| ways::way(identity, &Slot::of(part), None));
-    item.actions.extend(ways.flat_map(|way| way.actions()).collect::<BTreeSet<_>>());
-    for part in parts.iter().take(PARTS_SHOWN_MAX) {
-        let slot = Slot::of(part);
-        let owner = show::entity(identity, slot.entity);
-        item.also_removes.push(match part.field.tag == ACCESS_KEY.tag() {
-            true => format!("access key {}", owner.name),
-            false => format!("{} {}: {}", owner.noun, owner.name, show::field(identity, &slot)),
-        });
-    }
-    let more = parts.len().saturating_sub(PARTS_SHOWN_MAX);
-    item.also_removes.extend((more > 0).then(|| format!("{more} more")));
 }

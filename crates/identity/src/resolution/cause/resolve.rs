@@ -1,4 +1,4 @@
-//! Resolves a batch of one cause's conflicts in one transaction.
+//! Resolves a batch of one decision's conflicts in one transaction.
 //!
 //! **Invariants.** Each conflict needs the same permissions as when it is resolved alone, and a
 //! refused one does not hold back the others. An open conflict allows only the access that all its
@@ -7,10 +7,10 @@
 use std::collections::BTreeMap;
 
 use crdt::{Value, VersionVector, Write};
-use model::Credential;
+use model::{Credential, Key};
 use wire::transaction::{TRANSACTION_BYTES_MAX, WRITES_MAX};
 
-use super::{CauseId, Decision, Member, plan::is_deletion};
+use super::{Decision, Member, Selection, plan::is_deletion};
 use crate::{
     Caller, ConflictId, Ctx, Error, Merged, Outcome, Principal, Reply,
     authz::principal::OPERATOR,
@@ -24,11 +24,11 @@ pub(super) const BATCH_MAX: usize = 100;
 const BATCH_WRITES_MAX: usize = WRITES_MAX / 2;
 const BATCH_BYTES_MAX: usize = TRANSACTION_BYTES_MAX / 2;
 
-/// Applies a decision to some conflicts of one cause.
+/// Applies a decision to some of the selected conflicts.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct ResolveConflicts {
-    cause: CauseId,
+    selection: Selection,
     decision: Decision,
     previewed: VersionVector,
     conflicts: Vec<ConflictId>,
@@ -37,12 +37,12 @@ pub struct ResolveConflicts {
 impl ResolveConflicts {
     /// Takes one of [`super::Plan::batches`], and the arguments of that plan.
     pub fn new(
-        cause: CauseId,
+        selection: impl Into<Selection>,
         decision: Decision,
         previewed: VersionVector,
         conflicts: Vec<ConflictId>,
     ) -> Self {
-        Self { cause, decision, previewed, conflicts }
+        Self { selection: selection.into(), decision, previewed, conflicts }
     }
 }
 
@@ -50,7 +50,7 @@ impl ResolveConflicts {
 pub(crate) fn resolve(
     identity: &dyn Merged,
     ctx: &Ctx<'_>,
-    ResolveConflicts { cause, decision, previewed, conflicts }: &ResolveConflicts,
+    ResolveConflicts { selection, decision, previewed, conflicts }: &ResolveConflicts,
 ) -> Result<Outcome, Error> {
     let is_operator = ctx.caller.principal == Principal::Root
         && matches!(ctx.caller.credential, Credential::Node(1..));
@@ -60,26 +60,35 @@ pub(crate) fn resolve(
     for id in conflicts.iter().copied().take(BATCH_MAX) {
         let subject = identity.inbox().find(ctx.caller.account, id);
         let member = subject.map(|subject| Member::new(identity, id, subject));
-        let member = member.filter(|it| it.cause == *cause && it.is_covered(identity, previewed));
-        let Some(Ok((key, value))) = member.map(|it| it.result(identity, *decision)) else {
+        let member = member.and_then(|it| selection.select(identity, it, *decision));
+        let member = member.filter(|it| it.is_covered(identity, previewed));
+        let Some(Ok(slots)) = member.map(|it| selection.outcome(identity, &it, *decision)) else {
             continue;
         };
-        let writes = match resolution::write(identity, ctx, key, value.clone()) {
-            Err(Error::DeleteConflict { .. }) if is_deletion(key, value.as_ref()) => {
-                ways::dismantle(identity, ctx, key)
-            }
-            writes => writes,
-        };
-        match writes {
-            Ok(mut writes) => {
-                resolution::consequences::add(identity, ctx.now, &mut writes);
-                progress.resolved.extend(batch.add(writes).then_some(id));
-            }
+        let each = slots.into_iter().map(|(key, value)| writes(identity, ctx, &key, value));
+        match each.collect::<Result<Vec<_>, _>>() {
+            Ok(writes) => progress.resolved.extend(batch.add(writes.concat()).then_some(id)),
             Err(error) => progress.refused.push((id, error)),
         }
     }
     let writes = batch.writes.into_iter().map(|(key, value)| Write { key, value }).collect();
     Ok(Outcome::Write { writes, reply: Reply::ResolveConflicts(Box::new(progress)) })
+}
+
+/// Authorizes one slot's value, and returns its writes with their consequences.
+fn writes(
+    identity: &dyn Merged,
+    ctx: &Ctx<'_>,
+    key: &Key,
+    value: Option<Value>,
+) -> Result<Vec<Write>, Error> {
+    let deletes = is_deletion(key, value.as_ref());
+    let mut writes = match resolution::write(identity, ctx, key, value) {
+        Err(Error::DeleteConflict { .. }) if deletes => ways::dismantle(identity, ctx, key),
+        writes => writes,
+    }?;
+    resolution::consequences::add(identity, ctx.now, &mut writes);
+    Ok(writes)
 }
 
 #[derive(Default)]

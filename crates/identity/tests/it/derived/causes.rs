@@ -1,6 +1,8 @@
 //! One decision about all conflicts of one race.
 
 mod revocations;
+mod selection;
+mod words;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,7 +11,7 @@ use identity::{
     Caller, Command, ConflictKind, Error, Page, Reply,
     analysis::DecisionPreview,
     directory::{Kind, Subject},
-    resolution::cause::{CauseId, Decision, Plan, ResolveConflicts},
+    resolution::cause::{CauseId, Decision, Plan, ResolveConflicts, Selection},
 };
 use model::{AccountId, Credential, Key, UniqueIdKind};
 use policy::analysis::{Analyzer, Differences};
@@ -340,24 +342,41 @@ fn apply(
 ) -> Vec<Error> {
     let mut refused = Vec::new();
     for cause in causes(history) {
-        let (id, mut before) = (cause.id.parse().unwrap(), usize::MAX);
-        loop {
-            let identity = &history.replicas[0].identity;
-            let plan = Plan::new(identity, (caller.account, id), decision, previewed);
-            if plan.count() >= std::mem::replace(&mut before, plan.count()) {
-                break;
-            }
-            refused.clear();
-            for batch in plan.batches() {
-                let command = ResolveConflicts::new(id, decision, previewed.clone(), batch);
-                let reply =
-                    history.execute(0, caller, &Command::ResolveConflicts(Box::new(command)));
-                let Ok(Reply::ResolveConflicts(progress)) = reply else { panic!("{reply:?}") };
-                refused.extend(progress.refused.into_iter().map(|(_, error)| error));
-            }
-        }
+        let selection = Selection::from(cause.id.parse::<CauseId>().unwrap());
+        refused = apply_at(history, (0, caller), (&selection, decision), previewed);
     }
     refused
+}
+
+/// Applies one decision at a node. Returns the last round's refusals.
+fn apply_at(
+    history: &mut History,
+    (node, caller): (usize, &Caller),
+    (selection, decision): (&Selection, Decision),
+    previewed: &VersionVector,
+) -> Vec<Error> {
+    let (mut refused, mut before) = (Vec::new(), usize::MAX);
+    loop {
+        let identity = &history.replicas[node].identity;
+        let plan = Plan::select(identity, (caller.account, selection.clone()), decision, previewed);
+        if plan.count() >= std::mem::replace(&mut before, plan.count()) {
+            return refused;
+        }
+        refused.clear();
+        for batch in plan.batches() {
+            let command =
+                ResolveConflicts::new(selection.clone(), decision, previewed.clone(), batch);
+            let reply = history.execute(node, caller, &Command::ResolveConflicts(command.into()));
+            let Ok(Reply::ResolveConflicts(progress)) = reply else { panic!("{reply:?}") };
+            refused.extend(progress.refused.into_iter().map(|(_, error)| error));
+        }
+    }
+}
+
+/// Returns the plan of a decision at the first node.
+fn plan<'a>(history: &'a History, selection: &Selection, decision: Decision) -> Plan<'a> {
+    let identity = &history.replicas[0].identity;
+    Plan::select(identity, (account(), selection.clone()), decision, &vector(history))
 }
 
 fn works(history: &mut History, key: &str) -> bool {

@@ -168,7 +168,7 @@ fn who_trusts_several_relies_on_each_of_them() {
             conflicts
                 trust_policy: role ops, trust policy
                   node 1, 123456789012:root, CreateRole: a document of 183 characters
-                  node 2, 123456789012:root, UpdateAssumeRolePolicy: a document of 177 characters; doubted: its author's right was changed by DeleteUser, node 1
+                  node 2, 123456789012:root, UpdateAssumeRolePolicy: a document of 177 characters; doubted: its author is valid, but the call or one that it needed raced DeleteUser, node 1
                   withheld: access unless all sides allow it and none denies it
                   1: iam:UpdateAssumeRolePolicy
                   2: iam:UpdateAssumeRolePolicy

@@ -93,11 +93,11 @@ impl<'a> Calls<'a> {
                 self.change("ResolveConflict", json!({ "id": id, "choice": choice })).await?
             }
             Call::ListConflictCauses => causes::list(call).await?,
-            Call::PreviewConflictCause { id, decision, marker, preview } => {
-                Box::pin(causes::preview(call, [id, decision, marker, preview])).await?
+            Call::PreviewConflictCause(decision, marker) => {
+                Box::pin(causes::preview(call, decision, marker)).await?
             }
-            Call::ResolveConflictCause { id, decision, preview } => {
-                let (outcome, token) = causes::resolve(call, [id, decision, preview]).await?;
+            Call::ResolveConflictCause(decision) => {
+                let (outcome, token) = causes::resolve(call, decision).await?;
                 self.wrote(token);
                 outcome
             }

@@ -68,16 +68,20 @@ pub(super) fn conflicts(listing: Listing<Conflict>) -> Value {
 }
 
 pub(super) fn conflict(conflict: Conflict) -> Value {
-    let Conflict { id, kind, entity, field, sides, withheld, ways_out } = conflict;
+    let Conflict { id, cause, kind, entity, field, sides, withheld, ways_out } = conflict;
     let ConflictEntity { noun, name, arn, id: unique_id } = entity;
     let has_preview = kind.has_preview();
     let (id, kind, unique_id) = (id.to_string(), kind.word(), unique_id.to_string());
     let sides = list(&sides, |side| {
         json!({
             "node": side.node.0,
-            "author": side.author_arn.clone().unwrap_or_else(|| side.author.to_string()),
+            "person": side.person,
             "at": side.at.secs(),
-            "action": side.action,
+            "call": side.call,
+            "doubt": side.doubt,
+            "is_removal": side.is_removal,
+            "is_before": side.is_before,
+            "is_secret_known": side.is_secret_known,
             "value": side.value,
             "document": side.document,
         })
@@ -89,7 +93,7 @@ pub(super) fn conflict(conflict: Conflict) -> Value {
     json!({
         "id": id, "kind": kind, "noun": noun, "name": name, "arn": arn, "field": field,
         "unique_id": unique_id, "sides": sides, "withheld": withheld, "options": options,
-        "has_preview": has_preview,
+        "has_preview": has_preview, "cause": cause.to_string(),
     })
 }
 

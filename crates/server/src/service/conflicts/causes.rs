@@ -1,4 +1,4 @@
-//! Lists the causes of conflicts, and previews and applies one decision about a cause.
+//! Lists the causes of conflicts, and previews and applies one decision about a group.
 //!
 //! **Invariants.** A signed caller reaches only its own account. The operator reaches every
 //! account, and acts there as the node. Each transaction has an audit record of its own, and is
@@ -10,14 +10,13 @@ use crdt::VersionVector;
 use identity::{
     Command, ConflictId, Listing, Page, Reply, RequestContext,
     analysis::{DecisionPreview, Effects, PrincipalEffect},
-    resolution::cause::{CauseId, Decision, Plan, ResolveConflicts},
+    resolution::cause::ResolveConflicts,
 };
 use model::AccountId;
 use node::Node;
-use serde_json::json;
 use wire::v1;
 
-use super::{ITEMS, LIST, RESOLVE, page};
+use super::{ITEMS, LIST, RESOLVE, decision::Group, page};
 use crate::{
     authz::check::Requester,
     runtime::clock,
@@ -72,8 +71,8 @@ pub(crate) async fn preview_with_effects(
     call: Call,
     request: v1::PreviewConflictCauseRequest,
 ) -> Result<(v1::PreviewConflictCauseReply, Option<Result<Effects, Error>>), Error> {
-    let (group, page) =
-        (Group::parse(&request.id, &request.decision)?, page(request.max_items, &request.marker)?);
+    let mut group = Group::parse(&request.id, &request.decision, request.selection.clone())?;
+    let page = page(request.max_items, &request.marker)?;
     let earlier = Some(&request.preview_token).filter(|token| !token.is_empty());
     let earlier = earlier.map(|token| group.open(token)).transpose()?;
     let token = earlier.unwrap_or(&request.consistency_token);
@@ -88,24 +87,31 @@ pub(crate) async fn preview_with_effects(
             Some(token) => node.open_token(token).map_err(Error::invalid)?,
             None => node.identity().state().vector().clone(),
         };
-        let missing = || Error::not_found(format!("cause {} has no open conflict", group.cause));
-        let account = group.account(node, &call).ok_or_else(missing)?;
+        let account = group.account(node, &call)?.ok_or_else(|| group.missing())?;
+        group.find_author(node, account)?;
         let plan = group.plan(node, account, &previewed)?;
-        let cause = plan.cause().ok_or_else(missing)?;
+        let cause = plan.cause().ok_or_else(|| group.missing())?;
         let copy = |()| DecisionPreview::read(&plan, (account, clock::wall()));
-        Ok((cause, plan.items(&page), may_compare.map(|allowed| allowed.map(copy))))
+        let warnings = page.marker.is_none().then(|| plan.warnings());
+        Ok((cause, plan.items(&page), warnings, may_compare.map(|allowed| allowed.map(copy))))
     };
     let (read, token) = call.guard.cluster.core.answer(read).await?;
-    let (cause, items, copy) = read?;
+    let (cause, items, warnings, copy) = read?;
     let effects = match copy {
         Some(Ok(copy)) => Some(analysis::run(|it| copy.answer(it, DIFFERENCES_MAX)).await),
         Some(Err(refusal)) => Some(Err(refusal)),
         None => None,
     };
     let (items, marker) = within_size(items, |item| &item.id);
-    let (cause, preview_token) = (Some(cause), group.prefix() + earlier.unwrap_or(&token));
-    let reply =
-        v1::PreviewConflictCauseReply { cause, items, marker, preview_token, ..Default::default() };
+    let reply = v1::PreviewConflictCauseReply {
+        cause: Some(cause),
+        items,
+        marker,
+        preview_token: group.seal(earlier.unwrap_or(&token)),
+        warnings,
+        selection: request.selection,
+        ..Default::default()
+    };
     Ok((reply, effects))
 }
 
@@ -113,8 +119,8 @@ pub(crate) async fn resolve(
     call: Call,
     request: v1::ResolveConflictCauseRequest,
 ) -> Result<v1::ResolveConflictCauseReply, Error> {
-    let v1::ResolveConflictCauseRequest { id, decision, preview_token } = request;
-    let group = Group::parse(&id, &decision)?;
+    let v1::ResolveConflictCauseRequest { id, decision, preview_token, selection } = request;
+    let mut group = Group::parse(&id, &decision, selection)?;
     // `apply` refuses a wrong token, once the caller is authorized.
     let token = group.open(&preview_token).unwrap_or_default().to_owned();
     let permission = unless_operator(&call, RESOLVE);
@@ -123,64 +129,10 @@ pub(crate) async fn resolve(
         .await
 }
 
-/// One decision about one cause.
-#[derive(Clone)]
-struct Group {
-    cause: CauseId,
-    decision: Decision,
-    word: String,
-}
-
-impl Group {
-    fn parse(id: &str, word: &str) -> Result<Self, Error> {
-        let cause =
-            id.parse().map_err(|_| Error::invalid("a cause's id has 20 hexadecimal digits"))?;
-        let (decision, word) = match (word, word.parse()) {
-            ("keep", _) => (Decision::Keep, word.to_owned()),
-            ("reject", _) => (Decision::Reject, word.to_owned()),
-            (_, Ok(number)) => (Decision::Side(number), number.to_string()),
-            (_, Err(_)) => {
-                return Err(Error::invalid("`decision` is keep, reject, or a side's number"));
-            }
-        };
-        Ok(Self { cause, decision, word })
-    }
-
-    /// Returns the start of a preview's token. A consistency token follows it.
-    fn prefix(&self) -> String {
-        format!("{}.{}.", self.word, self.cause)
-    }
-
-    /// Returns the consistency token in the token of this decision's preview.
-    fn open<'a>(&self, preview_token: &'a str) -> Result<&'a str, Error> {
-        preview_token.strip_prefix(&self.prefix()).ok_or_else(|| {
-            Error::invalid("the token is not from a preview of this decision: preview it first")
-        })
-    }
-
-    fn parameters(&self) -> serde_json::Value {
-        json!({ "causeId": self.cause.to_string(), "decision": self.word })
-    }
-
-    fn account(&self, node: &Node, call: &Call) -> Option<AccountId> {
-        call.requester.account().or_else(|| node.identity().account_of_cause(self.cause))
-    }
-
-    fn plan<'a>(
-        &self,
-        node: &'a Node,
-        account: AccountId,
-        previewed: &VersionVector,
-    ) -> Result<Plan<'a>, Error> {
-        let plan = Plan::new(node.identity(), (account, self.cause), self.decision, previewed);
-        plan.misfit().map_or(Ok(plan), |reason| Err(Error::invalid(reason)))
-    }
-}
-
 /// Runs the plan's batches, and repeats that while it resolves any conflict.
 async fn apply(
     call: Call,
-    group: Group,
+    mut group: Group,
     preview_token: String,
 ) -> Result<v1::ResolveConflictCauseReply, Error> {
     if preview_token.is_empty() {
@@ -190,7 +142,7 @@ async fn apply(
     let start = |node: &Node| (node.open_token(token), group.account(node, &call));
     let ((previewed, account), consistency_token) = core.answer(start).await?;
     let previewed = previewed.map_err(Error::invalid)?;
-    let Some(account) = account else {
+    let Some(account) = account? else {
         return Ok(v1::ResolveConflictCauseReply { consistency_token, ..Default::default() });
     };
     let (mut at_first, mut at_last, mut refusals) = (None, usize::MAX, BTreeMap::new());
@@ -219,7 +171,7 @@ async fn apply(
     let (count, mut open) = left?;
     for item in &mut open {
         item.document = None;
-        if let Some(refusal) = refusals.remove(&item.id) {
+        if let Some(refusal) = refusals.remove(&item.id).filter(|_| item.obstacle.is_empty()) {
             item.obstacle = refusal;
         }
     }
@@ -256,7 +208,8 @@ async fn run(
             Call::by(&call.guard, &cluster.as_node(account), &RequestContext::default())
         }
     };
-    let command = ResolveConflicts::new(group.cause, group.decision, previewed.clone(), batch);
+    let command =
+        ResolveConflicts::new(group.selection.clone(), group.decision, previewed.clone(), batch);
     let (reply, _) =
         author.command(operation, Command::ResolveConflicts(Box::new(command))).await?;
     let Reply::ResolveConflicts(progress) = reply else {
@@ -296,15 +249,6 @@ fn within_size<T: wire::Message>(
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn a_decision_is_a_word_or_a_number() {
-        let id = "00ff10203040506070a0";
-        for (word, is_valid) in [("keep", true), ("reject", true), ("2", true), ("remove", false)] {
-            assert_eq!(Group::parse(id, word).is_ok(), is_valid, "{word}");
-        }
-        assert!(Group::parse("00ff", "keep").is_err());
-    }
 
     #[test]
     fn large_documents_end_a_page_early() {

@@ -49,11 +49,12 @@ pub(crate) fn changed(ConflictEvent { account: _, id, kind, change }: ConflictEv
 }
 
 fn wire_conflict(conflict: Conflict) -> v1::Conflict {
-    let Conflict { id, kind, entity, field, sides, withheld, ways_out } = conflict;
+    let Conflict { id, cause, kind, entity, field, sides, withheld, ways_out } = conflict;
     let ConflictEntity { noun, name, arn, id: unique_id } = entity;
     v1::Conflict {
         id: id.to_string(),
         kind: kind.word().to_owned(),
+        cause_id: cause.to_string(),
         has_preview: kind.has_preview(),
         noun: noun.to_owned(),
         name,
@@ -67,7 +68,24 @@ fn wire_conflict(conflict: Conflict) -> v1::Conflict {
 }
 
 fn wire_side(side: Side) -> v1::ConflictSide {
-    let Side { node, seq, author, author_arn, credential, at, action, value, document } = side;
+    let value = side.label();
+    let Side {
+        node,
+        seq,
+        author,
+        author_arn,
+        person,
+        credential,
+        at,
+        action,
+        call,
+        value: _,
+        document,
+        doubt,
+        is_removal: _,
+        is_before,
+        is_secret_known,
+    } = side;
     v1::ConflictSide {
         node: node.0,
         seq,
@@ -78,6 +96,11 @@ fn wire_side(side: Side) -> v1::ConflictSide {
         action,
         value,
         document,
+        call,
+        person,
+        doubt: doubt.unwrap_or_default(),
+        is_before,
+        is_secret_known,
     }
 }
 

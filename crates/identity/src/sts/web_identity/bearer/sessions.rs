@@ -3,9 +3,7 @@
 //! **Invariants.** Two subjects of one provider never share a name, and none has a visitor's.
 
 use data_encoding::HEXLOWER;
-use model::{
-    AccountId, Credential, OidcProviderName, RoleName, Secret, SessionName, Timestamp, UniqueIdKind,
-};
+use model::{AccountId, OidcProviderName, RoleName, Secret, SessionName, Timestamp, UniqueIdKind};
 use sha2::{Digest as _, Sha256};
 
 use crate::{
@@ -90,7 +88,7 @@ pub(super) fn plain(name: String, (issued, expires): (Timestamp, Timestamp)) -> 
 
 /// The session has no access key, so the id of `source` takes that place.
 pub(super) fn caller(source: Entity, principal: Principal, session: Session) -> Caller {
-    let credential = Credential::Session { key: source.id, issued: session.issued };
+    let credential = session.credential(source.id);
     Caller { account: source.account, principal, credential, session: Some(session) }
 }
 
