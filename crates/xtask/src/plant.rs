@@ -110,8 +110,8 @@ const BUGS: &[Bug] = &[
         checker: "removals",
         edits: &[(
             "crates/identity/src/command/missed_removal.rs",
-            "error.is_not_found()",
-            "false",
+            "let removal = error.is_not_found()",
+            "let removal = false",
         )],
     },
     Bug {

@@ -3,6 +3,7 @@
 use crate::mutate::Mutation;
 
 const CASES: &str = "-p identity --test it race::cases::each_case_has_its_right";
+const STORIES: &str = "-p identity --test it race::namesakes::";
 
 pub(super) const MUTATIONS: &[Mutation] = &[
     Mutation {
@@ -108,6 +109,62 @@ pub(super) const MUTATIONS: &[Mutation] = &[
         file: "crates/identity/src/replicated.rs",
         from: "dropped.note(key, siblings);",
         to: "dropped.note(key, &[]);",
+        caught_by: CASES,
+    },
+    Mutation {
+        name: "a removal that succeeds claims no name",
+        file: "crates/identity/src/merge/missed/follow.rs",
+        from: "after.claim_all(now);",
+        to: "_ = now;",
+        caught_by: STORIES,
+    },
+    Mutation {
+        name: "a removal of a namesake is not on record",
+        file: "crates/identity/src/recycle_bin/record.rs",
+        from: "if !is_decision {\n        entry.names",
+        to: "if false {\n        entry.names",
+        caught_by: STORIES,
+    },
+    Mutation {
+        name: "an undo skips later removals",
+        file: "crates/identity/src/import/undoing.rs",
+        from: "[last].into_iter().chain(later)",
+        to: "[last].into_iter().chain(later.take(0))",
+        caught_by: STORIES,
+    },
+    Mutation {
+        name: "a removal by a former name is lost",
+        file: "crates/identity/src/merge/missed/returning.rs",
+        from: "if has_left && is_allowed()",
+        to: "if has_left && is_allowed() && false",
+        caught_by: CASES,
+    },
+    Mutation {
+        name: "a disabling skips a user that lost the name",
+        file: "crates/identity/src/merge/missed/returning.rs",
+        from: ".filter(|it| *it != user && identity",
+        to: ".filter(|it| *it == user && identity",
+        caught_by: CASES,
+    },
+    Mutation {
+        name: "a new password leaves a deleted user's old one",
+        file: "crates/identity/src/command/missed_removal.rs",
+        from: ".or_else(repeated).or(replaced)",
+        to: ".or_else(repeated).or(replaced.filter(|_| false))",
+        caught_by: CASES,
+    },
+    Mutation {
+        name: "a call counts as revoked where the node cannot tell",
+        file: "crates/identity/src/merge/doubt/authorized.rs",
+        from: "others.retain(|dot| revoked.has(*dot, CHAIN_MAX));",
+        to: "others.retain(|dot| revoked.has(*dot, CHAIN_MAX) || true);",
+        caught_by: CASES,
+    },
+    Mutation {
+        name: "every trust policy admits a recorded session",
+        file: "crates/identity/src/merge/doubt/recheck.rs",
+        from: "Some(admits) => !admits,",
+        to: "Some(admits) => !admits && false,",
         caught_by: CASES,
     },
 ];

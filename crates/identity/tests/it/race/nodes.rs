@@ -302,7 +302,11 @@ impl World {
         let (words, naming) = (self.words(identity, said), Naming::of(identity, &writes));
         let mut dot = Dot::new(NodeId(at as u32 + 1), 0);
         if !writes.is_empty() {
-            let action = if action.is_empty() { &texts[0] } else { &action };
+            let action = match &call {
+                _ if !action.is_empty() => &action,
+                Call::Command(command) => command.action(),
+                _ => &texts[0],
+            };
             let transaction = self.transaction_of(identity, dot.actor, (&caller, action), writes);
             identity.apply(&transaction).unwrap();
             dot = transaction.dot;
