@@ -96,7 +96,7 @@ async fn at_writer(
                 reply = replay => Some(reply),
             }
         });
-        let _caller_has_left = reply.map(|reply| sender.send(reply));
+        let _caller_has_left = reply.is_none_or(|reply| sender.send(reply).is_err());
     });
     receiver.await.map_err(Error::internal)?.map_err(|error| {
         if matches!(error, archive::Error::Unknown(_) | archive::Error::Denied(_)) {

@@ -204,11 +204,12 @@ impl<'a> Missed<'a> {
     /// The copy is doubted with the rename, and the entity then counts as missed.
     pub(crate) fn repeat_renames(&mut self, Removal { owner, parts, .. }: &Removal) {
         let (identity, account) = (self.identity, self.ctx.caller.account);
-        let targets = parts.iter().filter_map(|part| match part {
-            Part::Link(Target::Member(name)) | Part::Grant(Target::Member(name)) => {
-                Some((UniqueIdKind::User, name.as_str(), false))
-            }
-            _ => None,
+        let targets = parts.iter().filter_map(|part| {
+            let (Part::Link(Target::Member(name)) | Part::Grant(Target::Member(name))) = part
+            else {
+                return None;
+            };
+            Some((UniqueIdKind::User, name.as_str(), false))
         });
         let by_name = self.by_name(owner);
         let own = match by_name.as_ref().unwrap_or(owner) {
