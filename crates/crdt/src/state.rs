@@ -320,9 +320,9 @@ impl<M> State<M> {
         true
     }
 
-    /// Forgets what is stable under a prefix; nothing, if some of the rest is yet to become so.
-    /// Nobody would look for that again, but a node that missed this barrier and comes to the next.
-    fn forget_all(
+    /// Forgets the stable slots under a prefix, as [`Fate::ForgetAll`] does. It forgets none while
+    /// the cut covers an unstable one, because no later barrier would look for that.
+    pub fn forget_all(
         &mut self,
         prefix: &[u8],
         Barrier { number: _, stable, cut }: &Barrier,

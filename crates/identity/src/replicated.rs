@@ -284,17 +284,27 @@ impl Identity {
         let stale = self.merge.doubts.settle(&self.contents.state, &barrier.stable);
         self.leave_out(&stale, &mut renamed);
         self.view_again(stale, &mut renamed);
+        // A node that collects before a repeated deletion arrives has forgotten the entity.
+        let repeated = self.merge.doubts.removed_again(&self.contents.state, barrier);
+        let repeated =
+            Vec::from_iter(repeated.filter(|_| self.merges_by_name()).map(|key| fate(key, false)));
         let Self { contents: Contents { state, index, undecided, changes, .. }, merge, .. } = self;
         let doubts = &mut merge.doubts;
         let mut followers = Followers { index, undecided, changes, renamed: &mut renamed };
         let (mut forgotten, mut dropped) = (Vec::new(), DroppedWrites::default());
         let fate = |key: &[u8]| fate(key, doubts.view(key).is_some());
-        state.collect(barrier, fate, |moment, key, siblings| {
+        let mut observe = |moment, key: &[u8], siblings: &[Sibling<Meta>]| {
             dropped.note(key, siblings);
             let siblings = doubts.view(key).map_or(siblings, Vec::as_slice);
             followers.follow(moment, key, siblings);
             forgotten.extend(doubts.remembers(key).then(|| Box::<[u8]>::from(key)));
-        });
+        };
+        state.collect(barrier, fate, &mut observe);
+        for fate in repeated {
+            if let Fate::ForgetAll { prefix } = fate {
+                state.forget_all(&prefix, barrier, &mut observe);
+            }
+        }
         for key in forgotten {
             doubts.forget(&key);
         }

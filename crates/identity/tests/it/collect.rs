@@ -178,6 +178,26 @@ fn when_a_removal_is_forgotten_makes_no_difference_to_who_is_doubted() {
     }
 }
 
+#[test]
+fn a_repeated_deletion_may_arrive_before_or_after_the_barrier() {
+    for (made, deletion) in [
+        ("TagUser bob team=x", "DeleteUser bob"),
+        ("CreateAccessKey bob", "DeleteAccessKey bob key1"),
+    ] {
+        let mut history = History::new();
+        history.run(&format!("root CreateUser bob\nroot {made}\ncollect\nroot {deletion}\nsync"));
+        let stable = history.replicas[0].identity.state().vector().clone();
+        let barrier = Barrier { number: u64::MAX, stable: stable.clone(), cut: stable.clone() };
+        assert!(history.replicas[0].identity.collect(&barrier).is_some());
+        history.run(&format!("b: root {deletion}"));
+        history.exchange();
+        assert!(history.replicas[1].identity.collect(&barrier).is_some());
+        let [a, b] = history.replicas.each_ref().map(|replica| &replica.identity);
+        assert_ne!(*a.state().vector(), stable);
+        assert_eq!(a.digest(), b.digest(), "{deletion}");
+    }
+}
+
 /// Somebody may come who relied on the one and has not heard of the other.
 #[test]
 fn who_wrote_one_thing_at_once_are_remembered_until_both_are_stable() {

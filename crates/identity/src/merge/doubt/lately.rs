@@ -5,7 +5,8 @@
 use std::{collections::BTreeMap, ops::RangeInclusive, sync::Arc};
 
 use crdt::{
-    Cause as _, Dot, Doubter, Name, Overwritten, Sibling, State, Value, VersionVector, Write,
+    Barrier, Cause as _, Dot, Doubter, Name, Overwritten, Sibling, State, Value, VersionVector,
+    Write, covers,
 };
 use model::Key;
 use wire::transaction::Meta;
@@ -136,6 +137,31 @@ impl Doubts {
         let calls = self.changing.nodes(marker).flat_map(of_node);
         let keys = calls.filter_map(|dot| self.unsettled.get(&dot)).flat_map(|it| it.keys.iter());
         keys.filter(|key| Key::tag_of(key) == Some(NAME.tag())).collect()
+    }
+
+    /// Returns the slots that had only stable, undoubted tombstones at a barrier's cut, and that a
+    /// later transaction has removed again.
+    pub(crate) fn removed_again<'a>(
+        &'a self,
+        state: &'a State<Meta>,
+        Barrier { stable, cut, .. }: &'a Barrier,
+    ) -> impl Iterator<Item = &'a [u8]> {
+        let later = self.unsettled.iter().filter(|((node, seq), _)| cut.get(node) < *seq);
+        let keys = later.flat_map(|(_, transaction)| transaction.keys.iter());
+        keys.filter(move |key| {
+            let (stored, is_in_cut) = (state.get(key), |dot: &Dot| covers(cut, dot));
+            let gone = self.past.overwritten(key).into_iter().flat_map(|all| all.iter());
+            let gone = gone.filter(|it| !it.by.iter().any(|by| is_in_cut(&by.dot)));
+            let at_cut = stored.iter().chain(gone.map(|it| &it.sibling));
+            let mut at_cut = at_cut.filter(|it| is_in_cut(&it.dot)).peekable();
+            stored.iter().all(|it| it.value.is_none())
+                && at_cut.peek().is_some()
+                && at_cut.all(|it| {
+                    it.value.is_none()
+                        && covers(stable, &it.dot)
+                        && self.past.doubters(key, &it.dot).is_empty()
+                })
+        })
     }
 
     /// Returns true if an unstable transaction changed any of these markers.
