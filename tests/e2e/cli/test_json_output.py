@@ -12,7 +12,7 @@ from support.restored import kek_of
 
 REPLICA = 4
 # test_login.py, test_watch.py and test_dev_fixture.py parse the JSON of these commands.
-TESTED_ELSEWHERE = {"login", "watch", "dev report", "dev mark"}
+TESTED_ELSEWHERE = {"login", "watch", "dev report", "dev mark", "conflicts delete-quarantined"}
 # The keys below these are data, such as node ids and condition keys.
 MAPS = {"visible", "durable", "context", "access"}
 ORDER = ("--action", "shop:GetOrder", "--resource", "arn:aws:shop:::order/1")

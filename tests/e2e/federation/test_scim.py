@@ -332,10 +332,8 @@ def test_a_refused_request_changes_nothing(cluster, scim, iam):
         (["x"], "user's id"),
         (many, "3000"),
     ]:
-        assert (
-            cause
-            in scim.patch(group, rename, ("replace", "members", values(*ids)), status=400)["detail"]
-        )
+        members = ("replace", "members", values(ann, *ids))
+        assert cause in scim.patch(group, rename, members, status=400)["detail"]
         scim.send("POST", "Groups", {"displayName": "new", "members": values(ann, *ids)}, 400)
     for name, active, status in [("full", True, 409), ("x" * 257, True, 400)]:
         scim.patch(

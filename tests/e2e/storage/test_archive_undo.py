@@ -236,6 +236,17 @@ def test_a_removal_after_the_file_was_saved_stops_the_import(incident, flags):
     assert incident.node.writ("export") == before
 
 
+def test_a_restriction_that_was_repeated_after_the_file_was_saved_stops_the_import(incident):
+    deny = {**INLINE, "PolicyDocument": policy({"Effect": "Deny", "Action": "s3:*"})}
+    incident.mallory.put_user_policy(**deny)
+    incident.save("--author", "mallory")
+    incident.root.put_user_policy(**deny)
+    before = incident.node.writ("export")
+    done = incident.servers.writ("import", "--update", incident.file)
+    fails(done, "PutUserPolicy wrote its inline policy again")
+    assert incident.node.writ("export") == before
+
+
 def test_each_of_several_undo_files_in_one_is_checked(incident):
     incident.root.create_user(UserName="bob")
     incident.began, pages = moment(), []

@@ -479,7 +479,7 @@ commands! {
         Removes(|it| linked_role(&it.name)), OnlyServices;
     ImportEntity(Box<crate::import::ImportEntity>) => crate::import::import,
         Others, NoPower, [], Changes, MayCopy, Final, NoSecret, NoLink, NoPreview,
-        Replaces(|it| imported(it)), Move;
+        Replaces(|it| imported(&it.entity, it.mode)), Move;
     NoteServiceUses(service_access::NoteServiceUses) => service_access::note,
         Others, NoPower, [], Changes, MayCopy, Final, NoSecret, NoLink, NoPreview, NoRemoval,
         OnlyNodes;

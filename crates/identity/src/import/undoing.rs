@@ -1,11 +1,11 @@
 //! Refuses an undo that would give back an item which another call has revoked.
 //!
 //! **Invariants.** An item returns only if the bin has the call that removed it, and if the undo
-//! covers that call and each later removal.
+//! covers that call and each later removal. No restriction goes that a later call has repeated.
 
 use crdt::{VersionVector, Write, covers};
 use data_encoding::BASE64URL_NOPAD;
-use model::KeyRef;
+use model::{Key, KeyRef};
 use wire::{
     Message as _,
     transaction::{decode_vector, encode_vector},
@@ -15,6 +15,7 @@ use wire::{
 use super::{Fault, Job, result};
 use crate::{
     Merged,
+    iam::inline,
     merge::revocations::access,
     recycle_bin::{
         entries::{Bin, Entry},
@@ -50,10 +51,13 @@ pub(super) fn refusal(
 ) -> Result<Option<v1::ImportResult>, Fault> {
     let Some(undoing) = &wanted.undoing else { return Ok(None) };
     let (undone, bin) = (Undone::read(undoing)?, Bin::new(identity, entity.account));
+    if let Some(reason) = writes.iter().find_map(|write| undone.later_write(identity, write)) {
+        return Ok(Some(v1::ImportResult { reason, ..result(ImportOutcome::Failed) }));
+    }
     let record = bin.revocations(entity.id);
     let revoked = |Write { key, value }: &Write| {
         let KeyRef { id, tag, qualifier, .. } = KeyRef::from_bytes(key).ok()?;
-        let (row, slot) = (field::rules(tag), model::Key::from_bytes(key).ok()?);
+        let (row, slot) = (field::rules(tag), Key::from_bytes(key).ok()?);
         let returns = id == entity.id
             && row.is_bin_part()
             && identity.slot(key).iter().all(|side| side.value.is_none())
@@ -88,6 +92,26 @@ impl<'a> Undone<'a> {
     fn has(&self, call: &Entry) -> bool {
         (self.author.is_empty() || call.author.as_str() == self.author)
             && self.upto.as_ref().is_none_or(|upto| covers(upto, &call.dot))
+    }
+
+    /// Returns the reason for which a value stays: a call after the position has written it again.
+    fn later_write(&self, identity: &dyn Merged, Write { key, value }: &Write) -> Option<String> {
+        let (upto, row, slot) = (self.upto.as_ref()?, field::of(key), Key::from_bytes(key).ok()?);
+        let is_document =
+            matches!(row.undelete, field::Undelete::Definition(_)) && row.tag != field::NAME.tag();
+        (row.is_bin_part() || is_document).then_some(())?;
+        let later = identity.slot(key).iter().find(|side| {
+            let own = side.value.as_deref();
+            own.is_some()
+                && !covers(upto, &side.dot)
+                && !inline::is_hold(key, own)
+                && access::widens(identity, &slot, [own, value.as_deref()])
+        })?;
+        Some(format!(
+            "{} wrote its {} again after this undo was made; make the undo again",
+            later.meta.call.action,
+            row.bin_noun().unwrap_or("definition"),
+        ))
     }
 
     /// Returns the reason for which an item stays removed.

@@ -124,6 +124,8 @@ pub(crate) struct Doubts {
     authorized: BTreeSet<Name>,
     /// Those whose callers a concurrent call certainly revoked.
     revoked: BTreeSet<Name>,
+    /// Those for which the node could not tell.
+    uncertain: BTreeSet<Name>,
     newly: newly::NewlyDoubted,
 }
 

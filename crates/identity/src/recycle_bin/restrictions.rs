@@ -2,14 +2,15 @@
 //!
 //! **Invariants.** A part that cannot be read counts as one that both allows and denies.
 
-use std::rc::Rc;
+use std::{collections::BTreeSet, rc::Rc};
 
 use model::{UniqueId, UniqueIdKind};
 use policy::{Document, DocumentKind, Effect};
+use serde_json::Value;
 use wire::v1;
 
 use super::{
-    entries::Bin,
+    entries::{Bin, Entry},
     parts::{DISMANTLING_MS_MAX, Fate, Part},
     twins,
 };
@@ -60,6 +61,40 @@ impl Bin<'_> {
                 part.fate = Fate::Dismantled;
             }
         }
+    }
+
+    /// Returns a restriction that a later, deleted namesake had, or a document that it had in place
+    /// of a returning one. A call may have revoked access with it.
+    pub(crate) fn narrowed_on_namesake(
+        self,
+        id: UniqueId,
+        deletion: &Entry,
+        returning: &[Part],
+    ) -> Option<Part> {
+        let record = self.revocations(id);
+        let later = record.all().filter(|it| it.is_of_namesake && !deletion.follows(&it.entry));
+        let namesakes = BTreeSet::from_iter(later.filter_map(|it| it.part.holder.parse().ok()));
+        let meaning = |part: &Part| {
+            let document =
+                part.value(&field::INLINE_POLICY).or_else(|| part.value(&field::TRUST_POLICY));
+            let json = document.and_then(|it| serde_json::from_str::<Value>(&it.text).ok());
+            (json, part.target().map(|id| self.arn(id)))
+        };
+        let narrows = |part: &Part| {
+            let mut own = returning.iter().filter(|it| it.tag() == part.tag());
+            let is_document = part.is(&field::INLINE_POLICY) || part.is(&field::TRUST_POLICY);
+            let replaces =
+                is_document && own.clone().any(|it| it.stored.qualifier == part.stored.qualifier);
+            (replaces || !part.is(&field::TAG) && self.restricts(part))
+                && own.all(|it| meaning(it) != meaning(part))
+        };
+        namesakes.into_iter().filter(|it| self.deletion(*it).is_some()).find_map(|namesake| {
+            let parts = self.parts(namesake);
+            // The call that created the namesake revoked nothing.
+            let creation = parts.iter().find(|it| it.is(&field::NAME)).and_then(Part::source);
+            let is_last = |it: &Part| !matches!(it.fate, Fate::Revoked) && it.source() != creation;
+            parts.into_iter().filter(is_last).find(narrows)
+        })
     }
 
     /// Writes again each restriction of an existing holder that would come back after its removal.

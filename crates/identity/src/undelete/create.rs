@@ -42,6 +42,7 @@ impl Step<'_> {
         bin.raced(old).iter().for_each(|(key, _)| self.report_raced(key, &mut parts));
         parts.retain(|part| self.comes_back(part, &deletion));
         self.note_leaver(&deletion);
+        self.check_namesakes(&deletion, &parts);
         let mut trust = parts.iter().find_map(|part| part.value(&field::TRUST_POLICY));
         trust.iter_mut().for_each(|trust| _ = self.rebind(trust, |_| true));
         let mut entity = v1::ImportedEntity { arn: self.shown.arn.clone(), ..Default::default() };
@@ -99,6 +100,18 @@ impl Step<'_> {
                 "a later user with its name or external id was already disabled or deprovisioned, \
                  by {}",
                 call.entry.origin()
+            ));
+        }
+    }
+
+    /// Refuses to bring back more access than a later entity with this name was left with.
+    fn check_namesakes(&mut self, deletion: &Entry, returning: &[Part]) {
+        if let Some(part) = self.bin.narrowed_on_namesake(self.command.id, deletion, returning) {
+            let noun = field::rules(part.tag()).bin_noun().unwrap_or("trust policy");
+            let name = part.target().map_or(part.stored.qualifier.clone(), |id| self.bin.arn(id));
+            self.refuse_unless_forced(&format!(
+                "a later entity with its name was given the {}, which may allow less; ",
+                format!("{noun} {name}").trim_end()
             ));
         }
     }

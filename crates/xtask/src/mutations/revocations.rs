@@ -93,8 +93,8 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     Mutation {
         name: "keeping an undelete overrides the removal of a part",
         file: "crates/identity/src/recycle_bin/raced.rs",
-        from: "&& !entry.is_deletion()",
-        to: "&& entry.is_deletion()",
+        from: "&& !it.entry.is_deletion()",
+        to: "&& it.entry.is_deletion()",
         caught_by: CASES,
     },
     Mutation {
@@ -156,8 +156,8 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     Mutation {
         name: "a call counts as revoked where the node cannot tell",
         file: "crates/identity/src/merge/doubt/authorized.rs",
-        from: "others.retain(|dot| revoked.has(*dot, CHAIN_MAX));",
-        to: "others.retain(|dot| revoked.has(*dot, CHAIN_MAX) || true);",
+        from: "partition(|dot| revoked.has(*dot, CHAIN_MAX));",
+        to: "partition(|dot| revoked.has(*dot, CHAIN_MAX) || true);",
         caught_by: CASES,
     },
     Mutation {
@@ -166,5 +166,12 @@ pub(super) const MUTATIONS: &[Mutation] = &[
         from: "Some(admits) => !admits,",
         to: "Some(admits) => !admits && false,",
         caught_by: CASES,
+    },
+    Mutation {
+        name: "a repeated deletion keeps its entity from collection",
+        file: "crates/identity/src/merge/doubt/lately.rs",
+        from: "&& at_cut.peek().is_some()",
+        to: "&& at_cut.peek().is_some() && false",
+        caught_by: "-p identity --test it collect::",
     },
 ];

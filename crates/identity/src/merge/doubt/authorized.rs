@@ -12,8 +12,8 @@ use std::{
     collections::{BTreeMap, BTreeSet},
 };
 
-use crdt::{Dot, Name, NodeId, State, VersionVector};
-use model::{KeyRef, UniqueId};
+use crdt::{Dot, Name, NodeId, Sibling, State, VersionVector};
+use model::{Credential, KeyRef, UniqueId};
 use wire::transaction::Meta;
 
 use super::{
@@ -48,6 +48,16 @@ impl Doubts {
         Revoked::new(self, (&contents.state, documents)).has(name(dot), CHAIN_MAX)
     }
 
+    /// The same for a write, which an earlier release may have made stable without a result.
+    pub(crate) fn has_revoked_author(&self, contents: &Contents, write: &Sibling<Meta>) -> bool {
+        let results = [&self.authorized, &self.revoked, &self.uncertain];
+        if self.is_stable(&write.dot) && results.iter().all(|it| !it.contains(&name(&write.dot))) {
+            // Those releases doubted sessions without evaluating their trust.
+            return !matches!(write.meta.call.author.credential, Credential::Session { .. });
+        }
+        self.is_revoked(contents, &write.dot)
+    }
+
     /// Returns true for a doubted transaction whose caller no concurrent call may have revoked.
     pub(crate) fn is_authorized(
         &self,
@@ -70,21 +80,24 @@ impl Doubts {
         let is_due =
             |(node, seq): &Name| (self.stable.get(node) + 1..=stable.get(node)).contains(seq);
         let due = self.watches.troubled.iter().copied().filter(is_due);
-        let (valid, mut others): (Vec<_>, Vec<_>) =
+        let (valid, others): (Vec<_>, Vec<_>) =
             due.partition(|dot| self.has_authority((state, &documents), *dot));
         let revoked = Revoked::new(self, (state, &documents));
-        others.retain(|dot| revoked.has(*dot, CHAIN_MAX));
+        let (certain, uncertain): (Vec<_>, Vec<_>) =
+            others.into_iter().partition(|dot| revoked.has(*dot, CHAIN_MAX));
         self.authorized.extend(valid);
-        self.revoked.extend(others);
+        self.revoked.extend(certain);
+        self.uncertain.extend(uncertain);
     }
 
     /// Drops the results that no conflict can need.
     pub(crate) fn prune_authorized(&mut self) {
-        if !self.authorized.is_empty() || !self.revoked.is_empty() {
+        if [&self.authorized, &self.revoked, &self.uncertain].iter().any(|it| !it.is_empty()) {
             let hidden = self.views.keys().flat_map(|key| self.past.gone(key));
             let shown = self.views.keys().filter_map(|key| self.views.get(key)).flatten();
             let needed = BTreeSet::from_iter(shown.chain(hidden).map(|side| name(&side.dot)));
             self.authorized.retain(|dot| needed.contains(dot));
+            self.uncertain.retain(|dot| needed.contains(dot));
             self.revoked.retain(|dot| needed.contains(dot) || self.unsettled.contains_key(dot));
         }
     }

@@ -50,6 +50,7 @@ pub struct UnstableSnapshot {
     binned: Vec<v1::BinnedDoubt>,
     authorized: Vec<v1::Dot>,
     revoked: Vec<v1::Dot>,
+    uncertain: Vec<v1::Dot>,
 }
 
 impl UnstableSnapshot {
@@ -67,8 +68,17 @@ impl UnstableSnapshot {
 
     /// Messages that, merged, are the whole; metas come before whatever names them.
     fn messages(&self) -> impl Iterator<Item = v1::Doubts> {
-        let Self { slots, unsettled, stable, settled, brief_issues, binned, authorized, revoked } =
-            self;
+        let Self {
+            slots,
+            unsettled,
+            stable,
+            settled,
+            brief_issues,
+            binned,
+            authorized,
+            revoked,
+            uncertain,
+        } = self;
         let blank = v1::Doubts::default;
         let known = |(dot, meta): (Name, &Meta)| v1::KnownMeta {
             dot: Some(dot_of(&dot)),
@@ -97,6 +107,11 @@ impl UnstableSnapshot {
                 revoked
                     .chunks(ENTRIES_MAX)
                     .map(move |it| v1::Doubts { revoked: it.into(), ..blank() }),
+            )
+            .chain(
+                uncertain
+                    .chunks(ENTRIES_MAX)
+                    .map(move |it| v1::Doubts { uncertain: it.into(), ..blank() }),
             )
     }
 
@@ -225,6 +240,7 @@ impl Doubts {
             binned: self.binned.to_messages(),
             authorized: self.authorized.iter().map(dot_of).collect(),
             revoked: self.revoked.iter().map(dot_of).collect(),
+            uncertain: self.uncertain.iter().map(dot_of).collect(),
         }
     }
 
@@ -245,6 +261,7 @@ impl Doubts {
                 binned,
                 authorized,
                 revoked,
+                uncertain,
             } = message.map_err(|_| UnstableSnapshotError("doubts"))?;
             metas.into_iter().try_for_each(|meta| known.read(meta))?;
             slots.into_iter().try_for_each(|slot| doubts.restore_slot(&known, slot))?;
@@ -255,11 +272,11 @@ impl Doubts {
             for doubt in binned {
                 doubts.binned.restore(doubt).ok_or(UnstableSnapshotError("binned"))?;
             }
-            for dot in authorized {
-                doubts.authorized.insert(read_name(Some(dot))?);
-            }
-            for dot in revoked {
-                doubts.revoked.insert(read_name(Some(dot))?);
+            let sets = [&mut doubts.authorized, &mut doubts.revoked, &mut doubts.uncertain];
+            for (set, dots) in sets.into_iter().zip([authorized, revoked, uncertain]) {
+                for dot in dots {
+                    set.insert(read_name(Some(dot))?);
+                }
             }
             if let Some(settled) = settled {
                 doubts.settled = decode_vector(&settled);
@@ -361,6 +378,7 @@ impl Doubts {
         self.binned.join(&other.binned);
         self.authorized.extend(&other.authorized);
         self.revoked.extend(&other.revoked);
+        self.uncertain.extend(&other.uncertain);
         for (node, seq) in &other.settled.dots {
             advance(&mut self.settled, Dot::new(*node, *seq));
         }

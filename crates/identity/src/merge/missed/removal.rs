@@ -3,7 +3,7 @@
 //! **Must not know:** the state.
 
 use model::{Arn, Key, RoleName, UniqueId, UniqueIdKind, UserName};
-use wire::v1::ImportMode;
+use wire::v1::{ImportMode, ImportedEntity};
 
 use super::marker::Item;
 use crate::{
@@ -22,7 +22,6 @@ use crate::{
         tag::RemoveTags,
         timed,
     },
-    import::ImportEntity,
     organizations::scp,
     state::{
         entity::Entity,
@@ -147,8 +146,8 @@ pub(crate) fn disabled_user(name: &UserName) -> Option<Removal> {
 }
 
 /// An update replaces all parts of the entity that has its name.
-pub(crate) fn imported(ImportEntity { entity, mode }: &ImportEntity) -> Option<Removal> {
-    let arn: Arn = entity.arn.parse().ok().filter(|_| *mode == ImportMode::Update)?;
+pub(crate) fn imported(entity: &ImportedEntity, mode: ImportMode) -> Option<Removal> {
+    let arn: Arn = entity.arn.parse().ok().filter(|_| mode == ImportMode::Update)?;
     let (word, name) = (arn.resource().split_once('/')?.0, arn.resource().rsplit_once('/')?.1);
     let (kind, action) = match word {
         "user" => (UniqueIdKind::User, "iam:DetachUserPolicy"),

@@ -63,6 +63,10 @@ pub(crate) fn reach_namesakes(
     let Some(removal) = removal else { return Vec::new() };
     let mut missed = Missed::new(identity, ctx, rules, &removal);
     let live = identity.without_copying(|| {
+        if let Owner::Named(kind, name) = &removal.owner {
+            // A quarantined entity has the name too, but the command did not find it.
+            return identity.find(ctx.caller.account, *kind, name);
+        }
         missed.named(&removal.owner, Among::Living).find(|it| identity.may_exist(*it))
     });
     if !identity.index().crowded().is_empty() {

@@ -4,7 +4,7 @@
 //! more than the write of any caller that was not certainly revoked. If no side is such a value,
 //! or if it is that of a caller which may have been revoked, the conflict stays open.
 
-use crdt::{Dot, Sibling, Value};
+use crdt::{Sibling, Value};
 use model::{Key, UniqueIdKind};
 use policy::Effect;
 use wire::{Message as _, transaction::Meta, v1};
@@ -33,7 +33,7 @@ const VALID_CHANGE: &str = "a valid caller changed this item too: resolve this c
 const CANNOT_TELL: &str = "a call restricted this item, and Writ cannot tell whether its caller \
     was revoked: keep the calls, or resolve this conflict by itself";
 const REMOVED_BY_NAME: &str = "a removal used one of this entity's names, and would be lost: \
-    repeat the removal, and then keep the rename";
+    repeat the removal as it was, and then keep the rename";
 const STILL_DENIES: &str =
     "its deletion would lift a Deny that a valid call gave: resolve this conflict by itself";
 const REPLACED: &str = "a valid call restricted the newer entity of this name, and the older one \
@@ -113,8 +113,9 @@ fn is_restricted(identity: &dyn Merged, new: Entity, old: Entity) -> bool {
 
 /// Returns the side that gives no more access than any other.
 fn narrowest(identity: &dyn Merged, key: &Key) -> Result<Option<Value>, &'static str> {
-    let certain =
-        last_writes(identity, key, |dot| identity.doubts().is_authorized(identity.contents(), dot));
+    let certain = last_writes(identity, key, |it| {
+        identity.doubts().is_authorized(identity.contents(), &it.dot)
+    });
     let value = narrowest_of(identity, key, certain)?;
     let is_lifted = |side: &&Sibling<Meta>| {
         side.value != value
@@ -161,17 +162,17 @@ fn narrowest_of(
 
 /// Returns each node's last doubted write to a slot by a caller that may be valid.
 fn valid<'a>(identity: &'a dyn Merged, key: &Key) -> Vec<&'a Sibling<Meta>> {
-    last_writes(identity, key, |dot| !identity.doubts().is_revoked(identity.contents(), dot))
+    last_writes(identity, key, |it| !identity.doubts().has_revoked_author(identity.contents(), it))
 }
 
 fn last_writes<'a>(
     identity: &'a dyn Merged,
     key: &Key,
-    counts: impl Fn(&Dot) -> bool,
+    counts: impl Fn(&Sibling<Meta>) -> bool,
 ) -> Vec<&'a Sibling<Meta>> {
     let mut found: Vec<&Sibling<Meta>> = Vec::new();
     for (side, _) in Vec::from_iter(doubted(identity, key)).into_iter().rev() {
-        if found.last().is_none_or(|later| later.dot.actor != side.dot.actor) && counts(&side.dot) {
+        if found.last().is_none_or(|later| later.dot.actor != side.dot.actor) && counts(side) {
             found.push(side);
         }
     }

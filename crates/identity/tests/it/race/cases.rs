@@ -173,17 +173,45 @@ fn wrong_answers<'a>(world: &World, plan: &Plan, expected: &'a str) -> Vec<&'a s
 
 #[test]
 fn a_disabling_reaches_the_user_that_lost_the_name() {
+    let (world, mut orders) = (World::new(), std::collections::BTreeSet::new());
+    // A call's place decides its id, so these give both orders of the two ids.
+    for delay in 0..8 {
+        let plan = format!(" | {}a CreateUser eve; c CreateUser eve", "b<a; ".repeat(delay));
+        let race = world.race(&plan.parse().unwrap());
+        let (identity, _) = race.decided().unwrap();
+        let ids = Vec::from_iter(race.operations.iter().filter_map(|it| it.naming.made));
+        let mut node = Node { identity, log: Vec::new(), seen: 0 };
+        world.operate((0, &mut node), (&[], &[]), "DisableUser eve", 1_000).unwrap();
+        let is_disabled =
+            |id: &_| identity::import::is_disabled(&node.identity, world.root.account, *id);
+        assert_eq!(Vec::from_iter(ids.iter().map(is_disabled)), [true, true], "{plan}");
+        orders.insert(ids[0] < ids[1]);
+    }
+    assert_eq!(orders.len(), 2);
+}
+
+#[test]
+fn an_undelete_is_refused_if_a_later_entity_with_the_name_was_narrowed() {
     let world = World::new();
-    let plan = "PutUserPolicy adm x allow:s3:* | a CreateUser eve; a AttachUserPolicy eve P; \
-        c CreateUser eve; c AttachUserPolicy eve P";
-    let race = world.race(&plan.parse().unwrap());
-    let (identity, _) = race.decided().unwrap();
-    let ids = Vec::from_iter(race.operations.iter().filter_map(|it| it.naming.made));
-    let mut node = Node { identity, log: Vec::new(), seen: 0 };
-    world.operate((0, &mut node), (&[], &[]), "DisableUser eve", 1_000).unwrap();
-    let is_disabled =
-        |id: &_| identity::import::is_disabled(&node.identity, world.root.account, *id);
-    assert_eq!(Vec::from_iter(ids.iter().map(is_disabled)), [true, true]);
+    let (own, trust) = ("PutRolePolicy ops i allow:s3:*", "UpdateAssumeRolePolicy ops trusts:ann");
+    for (call, undo, refusal) in [
+        (own, "", ""),
+        (trust, "", "the trust policy,"),
+        ("PutRolePolicy ops i allow:s3:Get*", "", "the inline policy i,"),
+        ("PutRolePolicy ops no deny:s3:*", "a DeleteRolePolicy ops no; ", "the inline policy no,"),
+        ("PutRolePolicy ops more allow:ec2:*", "a DeleteRolePolicy ops more; ", ""),
+    ] {
+        let plan = format!(
+            "{own} | a adm!DeleteRolePolicy ops i; a adm!DeleteRole ops; a {SETTLE}; \
+             a CreateRole ops trusts:sub; a {own}; a sub!{call}; {undo}a DeleteRolePolicy ops i; \
+             a DeleteRole ops"
+        );
+        let race = world.race(&plan.parse().unwrap());
+        let (old, _) = race.names.iter().find(|(_, name)| *name == "ops").unwrap();
+        let step = &world.undelete_steps(&race.merged, old.as_str())[0];
+        assert!(step.refusal.contains(refusal), "{call}: {step:?}");
+        assert_eq!(step.refusal.is_empty(), refusal.is_empty(), "{call}: {step:?}");
+    }
 }
 
 #[test]
