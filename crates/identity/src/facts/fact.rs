@@ -121,6 +121,8 @@ facts! {
     Untrusted = "untrusted";
     /// The restrictions of the key's holder in the bin, and its links to these ids. From level 5.
     Restricted(targets: &'a str) = "restricted";
+    /// The key's marker, which belongs to the former holder of a name that it takes. From level 6.
+    Succeeds = "succeeds";
 
     // The call:
     /// Takes a value that only one call may use, such as a fingerprint. It also follows the value.

@@ -32,9 +32,11 @@ impl Doubted for Bookkeeping {
 
     fn is_removed_by_name(&self, identity: &dyn Reader, entity: Entity) -> bool {
         let (key, merged) = (NAME.key_array(entity), &Borrowed(identity.parts(), self));
+        let bin = Bin::new(merged, entity.account);
         self.doubts.view(&key).is_some()
             && (self.doubts.has_missed_removal(&key)
-                || !Bin::new(merged, entity.account).against_rename(entity.id).is_empty())
+                || !bin.against_rename(entity.id).is_empty()
+                || bin.is_doubted_successor(entity.id))
     }
 
     fn is_stable(&self, dot: &Dot) -> bool {

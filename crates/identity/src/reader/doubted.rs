@@ -21,7 +21,7 @@ pub(crate) trait Doubted {
     fn doubter(&self, key: &[u8], dot: &Dot) -> Option<&Doubter<Meta>>;
     /// Returns true if a concurrent removal did not find the slot's item.
     fn has_missed_removal(&self, key: &[u8]) -> bool;
-    /// Returns true if a removal under one of a renamed entity's possible names did not find it.
+    /// Returns true if a revocation under one of a renamed entity's names may not have found it.
     fn is_removed_by_name(&self, identity: &dyn Reader, entity: Entity) -> bool;
 
     fn is_stable(&self, dot: &Dot) -> bool;
@@ -47,6 +47,6 @@ pub(crate) trait Doubted {
     fn reach(&self, state: &State<Meta>, holder: Entity) -> BTreeSet<UniqueId>;
     /// Returns true if a recheck reads the same policies for a principal as a call does.
     fn follows_policies(&self, identity: &dyn Reader, principal: Entity) -> bool;
-    /// Returns the entities that an undelete made from the same one, while they are in conflict.
+    /// Returns the earlier and later forms of an entity in conflict, whose `Deny` statements apply.
     fn twins(&self, identity: &dyn Reader, entity: Entity) -> Vec<Entity>;
 }

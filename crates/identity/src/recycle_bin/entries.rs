@@ -104,8 +104,14 @@ impl<'a> Bin<'a> {
 
     /// Returns the entries about an address. A doubted removal counts too, so this reads no view.
     pub(crate) fn entries(self, topic: Topic, address: &str) -> Vec<Rc<Entry>> {
+        self.last_entries(topic, address, usize::MAX)
+    }
+
+    /// Returns at most `max` of those, the latest by their nodes' clocks.
+    pub(super) fn last_entries(self, topic: Topic, address: &str, max: usize) -> Vec<Rc<Entry>> {
         let Self { identity, account, .. } = self;
-        let ids = identity.index().sources(account, topic.marker(account, address));
+        let ids = Vec::from_iter(identity.index().sources(account, topic.marker(account, address)));
+        let ids = ids.iter().copied().skip(ids.len().saturating_sub(max));
         let read = |id| {
             let (key, sides) = identity.state().range(&Key::entity_prefix(account, id)).next()?;
             // A draft stores the view of a doubted entry, which also has an empty side.
@@ -178,7 +184,7 @@ impl<'a> Bin<'a> {
     }
 
     /// Returns the names and the external ids that an existing entity may have.
-    pub(super) fn present_names(self, id: UniqueId) -> Vec<String> {
+    pub(crate) fn present_names(self, id: UniqueId) -> Vec<String> {
         let (identity, entity) = (self.identity, self.entity(id));
         let Some(kind) = id.kind().filter(|_| identity.may_exist(entity)) else {
             return Vec::new();

@@ -3,6 +3,7 @@
 pub(crate) mod doubted;
 pub(crate) mod entries;
 pub(crate) mod former;
+pub(crate) mod namesakes;
 pub(crate) mod parts;
 pub(crate) mod raced;
 pub(crate) mod record;

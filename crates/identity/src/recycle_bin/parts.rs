@@ -88,6 +88,11 @@ impl Dismantling {
 }
 
 impl Part {
+    pub(super) fn new(stored: v1::BinPart, removal: &Rc<Entry>) -> Self {
+        let (removal, fate) = (Rc::clone(removal), Fate::Revoked);
+        Self { stored, removal, fate, has_returned: false, is_needed: false, lead_ms: 0 }
+    }
+
     pub(crate) fn is<M>(&self, field: &Field<M>) -> bool {
         self.tag() == field.tag()
     }
@@ -127,18 +132,9 @@ impl Bin<'_> {
         let is_seen = |entry| own.as_ref().is_some_and(|own| own.deletion.follows(entry));
         found.sort_by_key(|it| (is_seen(&it.entry), it.entry.rank()));
         let last: BTreeMap<_, _> = found.into_iter().map(|it| (slot(&it.part), it)).collect();
-        let judged = last.into_values().map(|it| {
-            let (stored, removal) = (it.part.clone(), Rc::clone(&it.entry));
-            let part = Part {
-                stored,
-                removal,
-                fate: Fate::Revoked,
-                has_returned: false,
-                is_needed: false,
-                lead_ms: 0,
-            };
-            self.judge(part, own.as_ref(), &record)
-        });
+        let judged = last
+            .into_values()
+            .map(|it| self.judge(Part::new(it.part.clone(), &it.entry), own.as_ref(), &record));
         let mut parts: Vec<_> = judged.collect();
         if own.is_some() {
             self.keep_restrictions(&mut parts, |_| true);
@@ -178,7 +174,14 @@ impl Bin<'_> {
                     && self.restricts(&part)
                     && !self.may_have(&part, Effect::Allow)
             };
-            if *is_of_namesake && (!field::rules(part.tag()).is_bin_part() || only_limits()) {
+            // The name stands for the whole definition, which only a deletion removes.
+            let is_part = field::rules(part.tag()).is_bin_part();
+            let is_counted = if is_part {
+                !*is_of_namesake || !only_limits()
+            } else {
+                !*is_of_namesake && part.is(&field::NAME)
+            };
+            if !is_counted {
                 continue;
             }
             // Clients repeat their calls, and two resources of Terraform can own one link.

@@ -137,26 +137,39 @@ impl Bin<'_> {
         let dropped = identity.doubts().binned_under(&prefix);
         let dropped = dropped.filter(|(_, dot)| !deletion.has_seen(dot));
         found.extend(dropped.filter_map(|(key, dot)| Some((Key::from_bytes(key).ok()?, dot))));
+        // A second deletion, or a decision for this one, has removed such a write since.
+        let later = self.removals([id.to_string()]).into_iter();
+        for (part, entry) in later.filter(|(_, entry)| !deletion.follows(entry)) {
+            let Ok(tag) = part.tag.try_into() else { continue };
+            let key = Key::new(self.account, id, tag, &part.qualifier);
+            let is_new = |value: &Vec<u8>| !self.is_recorded(&deletion, &key, value);
+            if !field::rules(tag).is_bin_part()
+                && bears_on_access(&key)
+                && part.value.as_ref().is_some_and(is_new)
+            {
+                found.push((key, entry.dot));
+            }
+        }
         found
     }
 
     fn is_raced(self, deletion: &Entry, key: &Key, side: &Sibling<Meta>) -> bool {
-        let is_recorded = || {
-            self.removals([key.id.to_string()]).iter().any(|(part, entry)| {
-                entry.dot == deletion.dot
-                    && slot(part) == (key.field.tag.into(), &*key.field.qualifier)
-                    && part.value.as_deref() == side.value.as_deref()
-            })
-        };
-        side.value.is_some()
-            && side.dot != deletion.dot
+        side.dot != deletion.dot
             && !deletion.has_seen(&side.dot)
-            && !is_recorded()
+            && side.value.as_ref().is_some_and(|value| !self.is_recorded(deletion, key, value))
+    }
+
+    fn is_recorded(self, deletion: &Entry, key: &Key, value: &[u8]) -> bool {
+        self.removals([key.id.to_string()]).iter().any(|(part, entry)| {
+            entry.dot == deletion.dot
+                && slot(part) == (key.field.tag.into(), &*key.field.qualifier)
+                && part.value.as_deref() == Some(value)
+        })
     }
 }
 
 /// Returns true for a slot that the bin records, and whose value can change any access.
-fn bears_on_access(key: &Key) -> bool {
+pub(crate) fn bears_on_access(key: &Key) -> bool {
     let row = field::rules(key.field.tag);
     row.undelete != field::Undelete::Lost
         && row.access != Access::Neutral

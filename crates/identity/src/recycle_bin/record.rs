@@ -1,4 +1,4 @@
-//! Adds a bin entry to each transaction that removes a part of an entity, or disables a user.
+//! Adds a bin entry to each transaction that removes a part, renames an entity or disables a user.
 //!
 //! **Invariants.** An entry holds no credential. It never makes a transaction too large, and
 //! the transaction does not depend on the values that it copies.
@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 
 use crdt::{Sibling, Write};
-use model::{Key, KeyRef, UniqueIdKind};
+use model::{Key, KeyRef, UniqueId, UniqueIdKind};
 use policy::Effect;
 use wire::{
     Message as _,
@@ -64,8 +64,13 @@ pub(crate) fn add(
         } else if bin_topics::is_deletion(cause) {
             let entity = Entity { account, id };
             (entry.entity, entry.arn) = (id.to_string(), identity.face(entity).arn.to_string());
-            slots.extend(definition(identity, entity));
+            slots.extend(recorded(identity, entity, |row| !row.is_link()));
         } else {
+            // A decision also removes the values that raced the deletion, such as a trust policy.
+            let definition = recorded(identity, Entity { account, id }, |row| !row.is_bin_part());
+            let is_stored =
+                |key: &[u8]| identity.state().get(key).iter().any(|it| it.value.is_some());
+            slots.extend(definition.into_iter().filter(|key| is_stored(key)));
             slots.insert(field::NAME.key(account, id));
         }
     }
@@ -77,7 +82,11 @@ pub(crate) fn add(
         })
         && only_allow(Bin::new(identity, account), &found);
     entry.parts.extend(found.into_iter().chain(disables));
-    if entry.parts.is_empty() {
+    if entry.entity.is_empty() && !is_decision && identity.merges_by_name() {
+        let renamed = writes.iter().find_map(|write| renamed(identity, write));
+        entry.entity.extend(renamed.as_ref().map(UniqueId::as_str));
+    }
+    if entry.parts.is_empty() && entry.entity.is_empty() {
         return;
     }
     // A decision means the entity that it shows, and no namesake.
@@ -106,13 +115,23 @@ pub(crate) fn add(
 /// Returns the names of the entities that an entry names by id. A deletion has only its own.
 fn names(bin: Bin<'_>, entry: &v1::BinEntry) -> Vec<v1::BinName> {
     let ends = entry.parts.iter().flat_map(|it| [&it.holder, &it.target]);
-    let ids =
-        BTreeSet::from_iter(ends.filter(|id| entry.entity.is_empty() || **id == entry.entity));
+    let ids = BTreeSet::from_iter(ends.filter(|_| entry.arn.is_empty()).chain([&entry.entity]));
     let of = |id: &String| {
         let names = id.parse().map(|id| bin.present_names(id)).unwrap_or_default();
         Vec::from_iter(names.into_iter().map(|name| v1::BinName { id: id.clone(), name }))
     };
     ids.into_iter().flat_map(of).collect()
+}
+
+/// Returns the entity whose name or external id a write replaces.
+fn renamed(identity: &dyn Merged, Write { key, value }: &Write) -> Option<UniqueId> {
+    let tag = Key::tag_of(key)?;
+    (tag == field::NAME.tag() || tag == field::EXTERNAL_ID.tag()).then_some(())?;
+    let KeyRef { account, id, .. } = KeyRef::from_bytes(key).ok()?;
+    let mut sides = identity.state().get(key).iter();
+    let is_replaced = sides.any(|side| side.value.is_some() && side.value != *value);
+    let counts = id.kind().is_some_and(|kind| KINDS.contains(&kind));
+    (is_replaced && counts && identity.may_exist(Entity { account, id })).then_some(id)
 }
 
 /// Returns a part for each existing user that the writes disable.
@@ -167,10 +186,19 @@ fn only_allow(bin: Bin<'_>, parts: &[v1::BinPart]) -> bool {
     })
 }
 
-/// Returns the keys of an entity's recorded fields that may have a value, apart from its links.
-fn definition(identity: &dyn Merged, Entity { account, id }: Entity) -> Vec<Box<[u8]>> {
+/// Returns the parts that a deletion of an existing entity would record.
+pub(super) fn present_parts(identity: &dyn Merged, entity: Entity) -> Vec<v1::BinPart> {
+    recorded(identity, entity, |_| true).iter().filter_map(|key| part(identity, key)).collect()
+}
+
+/// Returns the keys of some of an entity's recorded fields, if they may have a value.
+fn recorded(
+    identity: &dyn Merged,
+    Entity { account, id }: Entity,
+    counts: fn(&field::Rules) -> bool,
+) -> Vec<Box<[u8]>> {
     let mut keys = Vec::new();
-    for tag in field::tags(|row| row.undelete != field::Undelete::Lost && !row.is_link()) {
+    for tag in field::tags(|row| row.undelete != field::Undelete::Lost && counts(row)) {
         let prefix = Key::field_prefix(account, id, tag);
         let set = identity.slots(&prefix).filter(|it| it.1.iter().any(|it| it.value.is_some()));
         keys.extend(set.map(|(key, _)| key));

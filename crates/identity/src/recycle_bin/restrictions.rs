@@ -2,8 +2,9 @@
 //!
 //! **Invariants.** A part that cannot be read counts as one that both allows and denies.
 
-use std::{collections::BTreeSet, rc::Rc};
+use std::{collections::BTreeMap, rc::Rc};
 
+use crdt::Dot;
 use model::{UniqueId, UniqueIdKind};
 use policy::{Document, DocumentKind, Effect};
 use serde_json::Value;
@@ -12,7 +13,7 @@ use wire::v1;
 use super::{
     entries::{Bin, Entry},
     parts::{DISMANTLING_MS_MAX, Fate, Part},
-    twins,
+    record, twins,
 };
 use crate::{
     authz::effective::PolicyRef,
@@ -63,8 +64,8 @@ impl Bin<'_> {
         }
     }
 
-    /// Returns a restriction that a later, deleted namesake had, or a document that it had in place
-    /// of a returning one. A call may have revoked access with it.
+    /// Returns a restriction that a later namesake had, or a document that it had in place of a
+    /// returning one. A call may have revoked access with it.
     pub(crate) fn narrowed_on_namesake(
         self,
         id: UniqueId,
@@ -72,29 +73,48 @@ impl Bin<'_> {
         returning: &[Part],
     ) -> Option<Part> {
         let record = self.revocations(id);
-        let later = record.all().filter(|it| it.is_of_namesake && !deletion.follows(&it.entry));
-        let namesakes = BTreeSet::from_iter(later.filter_map(|it| it.part.holder.parse().ok()));
-        let meaning = |part: &Part| {
-            let document =
-                part.value(&field::INLINE_POLICY).or_else(|| part.value(&field::TRUST_POLICY));
+        let removals = record.all().filter(|it| it.is_of_namesake);
+        let holders =
+            removals.filter_map(|it| Some((it.part.holder.parse().ok()?, Rc::clone(&it.entry))));
+        let holders = holders.filter(|(holder, _)| self.deletion(*holder).is_some());
+        let later = holders.chain(self.former_holders(id)).filter(|it| !deletion.follows(&it.1));
+        let meaning = |part: &Part, all: &[Part]| {
+            let version = part.value(&field::DEFAULT_VERSION).and_then(|default| {
+                let mut named = all.iter().filter(|it| it.stored.qualifier == default.text);
+                named.find_map(|it| it.value(&field::POLICY_VERSION))
+            });
+            let document = (part.value(&field::INLINE_POLICY))
+                .or_else(|| part.value(&field::TRUST_POLICY))
+                .or(version);
             let json = document.and_then(|it| serde_json::from_str::<Value>(&it.text).ok());
-            (json, part.target().map(|id| self.arn(id)))
+            (json, part.target().map(|id| self.arn(id)), part.value(&field::TAG))
         };
-        let narrows = |part: &Part| {
-            let mut own = returning.iter().filter(|it| it.tag() == part.tag());
-            let is_document = part.is(&field::INLINE_POLICY) || part.is(&field::TRUST_POLICY);
-            let replaces =
-                is_document && own.clone().any(|it| it.stored.qualifier == part.stored.qualifier);
-            (replaces || !part.is(&field::TAG) && self.restricts(part))
-                && own.all(|it| meaning(it) != meaning(part))
+        let narrows = |part: &Part, all: &[Part]| {
+            let (mut own, its) =
+                (returning.iter().filter(|it| it.tag() == part.tag()), meaning(part, all));
+            let replaces = its.0.is_some()
+                && own.clone().any(|it| it.stored.qualifier == part.stored.qualifier);
+            (replaces || self.restricts(part)) && own.all(|it| meaning(it, returning) != its)
         };
-        namesakes.into_iter().filter(|it| self.deletion(*it).is_some()).find_map(|namesake| {
-            let parts = self.parts(namesake);
+        BTreeMap::from_iter(later).into_iter().find_map(|(namesake, entry)| {
+            let (mut parts, creation) = self.last_parts(namesake, &entry);
             // The call that created the namesake revoked nothing.
-            let creation = parts.iter().find(|it| it.is(&field::NAME)).and_then(Part::source);
-            let is_last = |it: &Part| !matches!(it.fate, Fate::Revoked) && it.source() != creation;
-            parts.into_iter().filter(is_last).find(narrows)
+            let is_later = |it: &Part| creation.is_none() || it.source() != creation;
+            let at = parts.iter().position(|it| is_later(it) && narrows(it, &parts))?;
+            Some(parts.swap_remove(at))
         })
+    }
+
+    /// Returns the parts that an entity has or had at its deletion, and the call that created it.
+    fn last_parts(self, id: UniqueId, entry: &Rc<Entry>) -> (Vec<Part>, Option<Dot>) {
+        if self.deletion(id).is_none() {
+            let present = record::present_parts(self.identity, self.entity(id)).into_iter();
+            return (present.map(|it| Part::new(it, entry)).collect(), None);
+        }
+        let mut parts = self.parts(id);
+        parts.retain(|it| !matches!(it.fate, Fate::Revoked));
+        let creation = parts.iter().find(|it| it.is(&field::NAME)).and_then(Part::source);
+        (parts, creation)
     }
 
     /// Writes again each restriction of an existing holder that would come back after its removal.

@@ -116,7 +116,7 @@ fn stored(identity: &dyn Merged, account: AccountId) -> Vec<Stored> {
             continue;
         };
         let related = addresses(&key).map(|(id, name)| {
-            let topics = [Topic::Holder, Topic::Target, Topic::Life].into_iter();
+            let topics = [Topic::Holder, Topic::Target, Topic::Life, Topic::Renamed].into_iter();
             topics.flat_map(|topic| [id, name].map(|it| topic.marker(account, it))).collect()
         });
         let (id, bytes) = (parsed.id, value.len() + OVERHEAD_BYTES);

@@ -1,15 +1,17 @@
 //! Joins an undeleted entity with its former self, while a concurrent call keeps that in conflict.
 //!
 //! A node that lacks a deletion changes the old id, and the undelete gives a new one. The two
-//! entities are then *twins*.
+//! entities are then *twins*. An entity in conflict also has the former holders of its name as twins.
 //!
 //! **Invariants.** A link to either twin brings the `Deny` statements of both. A decision that
 //! deletes the old twin moves its restrictions to the new one.
 
-use crdt::Value;
-use model::{Key, UniqueId};
+use std::collections::BTreeSet;
 
-use super::entries::Bin;
+use crdt::Value;
+use model::{Key, UniqueId, UniqueIdKind};
+
+use super::{entries::Bin, namesakes::FormerHolder};
 use crate::{
     Merged,
     iam::policy::aws::AwsPolicy,
@@ -23,7 +25,9 @@ pub(crate) fn of(identity: &dyn Merged, entity: Entity) -> Vec<Entity> {
     if !identity.index().has_conflicts() || identity.can_act(entity) {
         return Vec::new();
     }
-    let all = bin.ancestry(entity.id).chain(bin.lineage(entity.id)).map(|id| bin.entity(id));
+    let former = former_holders(bin, entity).into_iter().map(|(id, _)| id);
+    let all = bin.ancestry(entity.id).chain(bin.lineage(entity.id)).chain(former);
+    let all = BTreeSet::from_iter(all).into_iter().map(|id| bin.entity(id));
     all.filter(|other| *other != entity && identity.may_exist(*other)).collect()
 }
 
@@ -41,7 +45,21 @@ pub(crate) fn with_entries(identity: &dyn Merged, entity: Entity) -> Vec<UniqueI
     let (bin, twins) = (Bin::new(identity, entity.account), of(identity, entity));
     let ids = twins.iter().flat_map(|twin| bin.ancestry(bin.latest(twin.id)));
     let entries = ids.flat_map(|id| bin.entries(Topic::Successor, id.as_str())).map(|it| it.id);
-    entries.chain(twins.iter().map(|twin| twin.id)).collect()
+    let losses = former_holders(bin, entity).into_iter().map(|(_, loss)| loss.id);
+    entries
+        .chain(losses.filter(|_| !twins.is_empty()))
+        .chain(twins.iter().map(|twin| twin.id))
+        .collect()
+}
+
+/// Only groups and policies give their `Deny` statements to others.
+fn former_holders(bin: Bin<'_>, entity: Entity) -> Vec<FormerHolder> {
+    let is_shared = matches!(entity.id.kind(), Some(UniqueIdKind::Group | UniqueIdKind::Policy));
+    if is_shared && bin.identity.may_exist(entity) && !bin.identity.can_act(entity) {
+        bin.former_holders(entity.id)
+    } else {
+        Vec::new()
+    }
 }
 
 /// Returns the new twin's write for a slot of the old one, if it would otherwise have more access.

@@ -30,7 +30,8 @@ pub(super) fn entries(bin: Bin<'_>, mut names: BTreeSet<String>) -> BTreeSet<Uni
         names.extend(id.kind().map(|kind| by_name(kind, &identity.face(bin.entity(id)).name)));
         let addresses = bin.names(id);
         for address in addresses {
-            let own = [Topic::Holder, Topic::Life, Topic::Successor].map(|it| (it, &address));
+            let own = [Topic::Holder, Topic::Life, Topic::Renamed, Topic::Successor];
+            let own = own.map(|it| (it, &address));
             let members = any_member(&address);
             let all = own.into_iter().chain([(Topic::Holder, &members)]);
             let all = all.flat_map(|(topic, address)| bin.entries(topic, address));

@@ -107,7 +107,7 @@ impl Step<'_> {
     /// Refuses to bring back more access than a later entity with this name was left with.
     fn check_namesakes(&mut self, deletion: &Entry, returning: &[Part]) {
         if let Some(part) = self.bin.narrowed_on_namesake(self.command.id, deletion, returning) {
-            let noun = field::rules(part.tag()).bin_noun().unwrap_or("trust policy");
+            let noun = field::rules(part.tag()).bin_noun().unwrap_or("default version");
             let name = part.target().map_or(part.stored.qualifier.clone(), |id| self.bin.arn(id));
             self.refuse_unless_forced(&format!(
                 "a later entity with its name was given the {}, which may allow less; ",

@@ -25,6 +25,9 @@ pub(crate) fn of(identity: &dyn Merged, account: AccountId, id: UniqueId) -> Vec
         next.extend(bin.successor(id));
         let namesake = id.kind().and_then(|it| identity.find(account, it, name_in(&bin.arn(id))));
         next.extend(namesake.map(|entity| entity.id));
+        for (other, entry) in bin.former_holders(id) {
+            next.extend((!entry.is_deletion()).then_some(other));
+        }
         for entry in bin.entries(Topic::Holder, id.as_str()) {
             let own = entry.stored.parts.iter().filter(|part| part.holder == id.as_str());
             next.extend(own.flat_map(named_in).filter_map(|id| id.parse::<UniqueId>().ok()));

@@ -188,15 +188,17 @@ fn a_tag_or_a_deactivation_does_not_undo_a_deletion() {
         ada DetachUserPolicy svc Reads
         ada DeleteUser svc";
     let successor = "ada CreateUser svc\nada CreateAccessKey svc";
-    for other in [
-        "b: ada TagUser svc team=x",
-        "b: ada TagUser svc old=2",
-        "b: ada UpdateAccessKey svc key3 Inactive",
+    // A `Deny` can read a tag, so a tag also means the successor's name.
+    for (other, is_harmless) in [
+        ("b: ada TagUser svc team=x", false),
+        ("b: ada TagUser svc old=2", false),
+        ("b: ada UpdateAccessKey svc key3 Inactive", true),
     ] {
         let tagged = "root TagUser svc old=1\ncollect";
+        assert_eq!(conflicts(&raced(&format!("{tagged}\n{leave}\n{other}"))), 0, "{other}");
         let mut history = raced(&format!("{tagged}\n{leave}\n{successor}\n{other}"));
-        assert_eq!(conflicts(&history), 0, "{}", history.run("conflicts"));
-        assert_eq!(working(&mut history, ["key3", "key4"]), [false, true], "{other}");
+        assert_eq!(conflicts(&history) == 0, is_harmless, "{}", history.run("conflicts"));
+        assert_eq!(working(&mut history, ["key3", "key4"]), [false, is_harmless], "{other}");
     }
     // Equal deletions cost nothing, but the second one also means the successor's name.
     let both = leave.replace("ada", "b: ada");

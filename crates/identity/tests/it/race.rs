@@ -51,6 +51,7 @@ mod outage;
 mod pairs;
 pub(crate) mod plan;
 mod reencryption;
+mod replaced;
 mod replay;
 mod restored;
 mod revocations;

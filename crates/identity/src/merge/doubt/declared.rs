@@ -30,7 +30,7 @@ pub(super) fn meaning(Entity { account, id }: Entity, fact: Fact<'_>) -> Meaning
     };
     match fact {
         // `spared.rs` exempts some changes from the last two.
-        Fact::Whole | Fact::Untrusted | Fact::Restricted(_) => needs_id(Some(id)),
+        Fact::Whole | Fact::Succeeds | Fact::Untrusted | Fact::Restricted(_) => needs_id(Some(id)),
         Fact::Keeps(node, seq) => needs(Marker::Kept(node, seq)),
         Fact::Forgives(node) => needs(Marker::Forgiven(node)),
         Fact::NoChange => needs_id(Some(marker::anything())),
@@ -94,7 +94,7 @@ pub(super) fn is_precondition(fact: Fact<'_>, is_about_author: bool) -> bool {
         Password => !is_about_author,
         Exists | PasswordPolicy | Cleared | MembersKept | Made(_) | NameFree(_)
         | NameVacated(_) | ScpUnused(_) | ScpText(_) | ScpExists(_) | ScpAttached(_)
-        | Copies(..) | UnlessMissed(_) | Claims(_) => true,
+        | Copies(..) | UnlessMissed(_) | Claims(_) | Succeeds => true,
         // An approval follows its request, and has no authority without it.
         Authorized(_) | Whole | Description | ScpTags(_) | RightsOf(..) | RoleIn(_)
         | PasswordOf(_) | NoMfaOf(_) | NoNewMfaOf(_) | SignedIn(..) | IssuedAs(_) | NoChange

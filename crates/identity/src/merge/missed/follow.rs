@@ -5,6 +5,7 @@
 //! Once a name is stable, this node has every transaction that was made without it.
 
 mod claims;
+mod successors;
 
 use std::collections::BTreeSet;
 
@@ -72,6 +73,7 @@ pub(crate) fn follow(
     // A decision means the entity that it shows, and no namesake.
     if identity.merges_by_name() && rules.values != Values::Resolves {
         after.claim_all(now);
+        given().for_each(|(key, value)| _ = after.follow_former_holders(key, value));
     }
     let markers = after.markers;
     if !markers.is_empty() {

@@ -92,12 +92,18 @@ fn side(identity: &dyn Merged, group: &[Member<'_>], index: usize) -> Option<v1:
     }
     let keys = BTreeSet::from_iter(sides.keys().cloned());
     let with_value = |key: &Key| {
-        let value = sides.get(key).and_then(|side| side.value.as_deref());
-        let (value, _) = show::value(identity, &Slot::of(key), value);
-        format!("{}: {value}", targets::words(identity, key))
+        let (side, slot) = (sides.get(key)?, Slot::of(key));
+        // A call that changes an entity writes its existence again.
+        let is_kept = key.field.tag == HEAD.tag() && side.value.is_some();
+        let changes = is_kept.then(|| targets::changes_of(identity, &side.dot, slot.entity));
+        let (value, _) = show::value(identity, &slot, side.value.as_deref());
+        Some(match changes.unwrap_or_default().first() {
+            Some(change) => format!("{}: changed", targets::words(identity, change)),
+            None => format!("{}: {value}", targets::words(identity, key)),
+        })
     };
     let (key, Sibling { dot, meta, value: _ }) = sides.first_key_value()?;
-    let targets = targets::without_parts(&keys).map(with_value).collect();
+    let targets = targets::without_parts(&keys).filter_map(with_value).collect();
     Some(line(identity, key.account, (dot, meta), targets))
 }
 

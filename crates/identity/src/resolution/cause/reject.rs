@@ -14,11 +14,11 @@ use super::{
     plan::{agreed, is_deletion, sound},
 };
 use crate::{
-    ConflictKind, Merged, NameKey,
+    ConflictKind, Merged,
     command::repeated_grant::without_grant,
     console::link,
     merge::{missed::returning::may_skip, revocations::access},
-    recycle_bin::{entries::Bin, former},
+    recycle_bin::{entries::Bin, former, namesakes::Vacancy, revocations::Removal},
     resolution::{
         consequences,
         ways::{self, Slot},
@@ -26,6 +26,7 @@ use crate::{
     state::{
         entity::Entity,
         field::{self, HEAD, LOGIN_PROFILE, NAME},
+        index::bin_topics::by_name,
     },
 };
 
@@ -37,7 +38,7 @@ const REMOVED_BY_NAME: &str = "a removal used one of this entity's names, and wo
 const STILL_DENIES: &str =
     "its deletion would lift a Deny that a valid call gave: resolve this conflict by itself";
 const REPLACED: &str = "a valid call restricted the newer entity of this name, and the older one \
-    would return without that: resolve by itself whether the newer one exists";
+    would return without that: resolve their existence and names one by one";
 const OFTEN_DELETED: &str = "this name was deleted so often that a later revocation may have \
     skipped this entity: keep its deletion, or resolve by itself whether it exists";
 
@@ -45,7 +46,9 @@ const OFTEN_DELETED: &str = "this name was deleted so often that a later revocat
 pub(super) fn value(identity: &dyn Merged, key: &Key) -> Result<Option<Value>, &'static str> {
     let target = key.field.qualifier.parse().ok().filter(|_| field::rules(key.field.tag).is_link());
     let ids = target.into_iter().chain([key.id]);
+    let mut has_deleted_end = false;
     for entity in ids.map(|id| Entity { account: key.account, id }) {
+        has_deleted_end |= is_deleted(identity, entity);
         if loses_restriction(identity, entity) {
             return Err(REPLACED);
         }
@@ -60,7 +63,22 @@ pub(super) fn value(identity: &dyn Merged, key: &Key) -> Result<Option<Value>, &
             return Err(REMOVED_BY_NAME);
         }
     }
-    Ok(narrowest(identity, key)?.filter(|value| !is_used_link(identity, key, value)))
+    let value = narrowest(identity, key)?.filter(|value| !is_used_link(identity, key, value));
+    Ok(value.filter(|value| !(has_deleted_end && is_revoked_by_name(identity, key, value))))
+}
+
+/// Returns true if a valid call removed this item from a namesake, and the item only allows.
+fn is_revoked_by_name(identity: &dyn Merged, key: &Key, value: &[u8]) -> bool {
+    let item @ (tag, name) = (key.field.tag, &*key.field.qualifier);
+    if !field::rules(tag).is_bin_part() {
+        return false;
+    }
+    let record = Bin::new(identity, key.account).revocations(key.id);
+    let own = record.of(tag, name).into_iter().filter(|it| !it.is_of_namesake);
+    let own = own.filter(|it| it.entry.is_doubted && it.part.value.is_some());
+    let is_valid = |it: &Removal| !identity.doubts().is_revoked(identity.contents(), &it.entry.dot);
+    own.flat_map(|it| record.unseen(item, &it.entry)).any(|it| it.is_of_namesake && is_valid(&it))
+        && !access::limits(identity, key, Some(value))
 }
 
 /// Returns true for a sign-in link that may have set a password. No link works twice.
@@ -79,31 +97,46 @@ fn returns(identity: &dyn Merged, Entity { account, id }: Entity) -> bool {
 }
 
 /// Returns true if an entity of this name would return in place of a more restricted one.
-fn loses_restriction(identity: &dyn Merged, entity @ Entity { account, id }: Entity) -> bool {
-    let Some(kind) = id.kind().filter(|_| !identity.index().crowded().is_empty()) else {
-        return false;
-    };
-    let name = NameKey::new(account, kind, &identity.face(entity).name);
-    let all = identity.index().living(&name).map(|id| Entity { account, id });
-    let (old, new): (Vec<_>, Vec<_>) =
-        all.filter(|it| identity.may_exist(*it)).partition(|it| is_deleted(identity, *it));
-    let mut old = old.iter().filter(|it| returns(identity, **it));
-    !new.is_empty() && old.any(|old| new.iter().any(|new| is_restricted(identity, *new, *old)))
+fn loses_restriction(identity: &dyn Merged, Entity { account, id }: Entity) -> bool {
+    let bin = Bin::new(identity, account);
+    let all = Vec::from_iter(bin.namesakes(id).into_iter().map(|id| bin.entity(id)));
+    let living = Vec::from_iter(all.iter().filter(|it| !is_deleted(identity, **it)));
+    all.iter().filter(|old| living.iter().any(|new| new != old)).any(|old| {
+        vacancy(identity, *old).is_some_and(|vacancy| {
+            let mut later =
+                living.iter().filter(|new| **new != old && bin.has_filled(new.id, &vacancy));
+            later.any(|new| is_restricted(identity, **new, (*old, &vacancy)))
+        })
+    })
+}
+
+/// Returns the names that `reject` gives back to an entity.
+fn vacancy(identity: &dyn Merged, entity @ Entity { account, id }: Entity) -> Option<Vacancy> {
+    let bin = Bin::new(identity, account);
+    if is_deleted(identity, entity) {
+        return returns(identity, entity).then(|| bin.vacancy(id, bin.present_names(id)));
+    }
+    let key = Key::new(account, id, NAME.tag(), "");
+    let name = narrowest(identity, &key).ok()??;
+    let stored = identity.state().get(&key.to_bytes());
+    let kind = id.kind().filter(|_| stored.iter().all(|it| it.value.as_ref() != Some(&name)))?;
+    Some(bin.vacancy(id, vec![by_name(kind, &v1::Text::decode(&*name).ok()?.text)]))
 }
 
 /// Returns true if a valid call gave `new` a value beside which that of `old` may allow more.
-fn is_restricted(identity: &dyn Merged, new: Entity, old: Entity) -> bool {
+fn is_restricted(identity: &dyn Merged, new: Entity, (old, vacancy): (Entity, &Vacancy)) -> bool {
     let prefix = Key::entity_prefix(new.account, new.id);
     let keys = identity.state().range(&prefix).filter_map(|it| Key::from_bytes(&it.0).ok());
     keys.filter(|key| ConflictKind::of(key.field.tag) != ConflictKind::Unknown).any(|key| {
-        let mut sides = valid(identity, &key).into_iter().chain(sound(identity, &key));
+        let sides = valid(identity, &key).into_iter().chain(sound(identity, &key));
+        let mut sides = sides.filter(|side| !vacancy.follows(&side.dot));
         let former = narrowest(identity, &Key { id: old.id, ..key.clone() });
         sides.any(|side| match (&*side.meta.call.action, side.value.as_deref()) {
             // A removal has reached both entities, and an undelete only copies.
             (_, None) | ("Undelete", _) => false,
             // An import also revokes each part that it omits.
             (action, _) if action.starts_with("Import") => true,
-            _ if key.field.tag == HEAD.tag() => false,
+            _ if key.field.tag == HEAD.tag() || key.field.tag == NAME.tag() => false,
             (_, value) => former
                 .as_ref()
                 .is_ok_and(|to| access::widens(identity, &key, [value, to.as_deref()])),

@@ -91,6 +91,13 @@ fn access_key(identity: &dyn Merged, key: Entity, owner: Option<UniqueId>) -> St
     format!("access key {}{}", key.id, owner.unwrap_or_default())
 }
 
+/// Returns the items of one entity that a transaction changed, apart from its existence.
+pub(super) fn changes_of(identity: &dyn Merged, dot: &Dot, entity: Entity) -> BTreeSet<Key> {
+    let mut found = changed(identity, written_by(identity, dot, entity));
+    found.retain(|key| key.field.tag != HEAD.tag());
+    found
+}
+
 /// Drops the records of a transaction, and the slots that it only re-asserted.
 fn changed(identity: &dyn Merged, written: Vec<Key>) -> BTreeSet<Key> {
     let head = |Entity { account, id }| Key::new(account, id, HEAD.tag(), "");
@@ -114,10 +121,7 @@ fn changed(identity: &dyn Merged, written: Vec<Key>) -> BTreeSet<Key> {
 fn traces(identity: &dyn Merged, dot: &Dot, writes: &[Write<'_>]) -> Vec<Key> {
     let mut found = Vec::new();
     for Entity { account, id } in surroundings(identity, writes) {
-        let prefix = Key::entity_prefix(account, id);
-        let slots = identity.state().range(&prefix);
-        let own = slots.filter(|(_, sides)| sides.iter().any(|side| side.dot == *dot));
-        found.extend(own.filter_map(|(key, _)| Key::from_bytes(&key).ok()));
+        found.extend(written_by(identity, dot, Entity { account, id }));
         let bin = Bin::new(identity, account);
         let entries = [Topic::Holder, Topic::Life].map(|topic| bin.entries(topic, id.as_str()));
         for entry in entries.iter().flatten().filter(|entry| entry.dot == *dot) {
@@ -134,8 +138,18 @@ fn traces(identity: &dyn Merged, dot: &Dot, writes: &[Write<'_>]) -> Vec<Key> {
     found
 }
 
+/// Returns an entity's slots that hold a transaction's write, or held it until the entity's deletion.
+pub(super) fn written_by(identity: &dyn Merged, dot: &Dot, entity: Entity) -> Vec<Key> {
+    let prefix = Key::entity_prefix(entity.account, entity.id);
+    let slots = identity.state().range(&prefix);
+    let own = slots.filter(|(_, sides)| sides.iter().any(|side| side.dot == *dot));
+    let dropped = identity.doubts().binned_under(&prefix).filter(|(_, by)| by == dot);
+    let dropped = dropped.filter_map(|(key, _)| Key::from_bytes(key).ok());
+    own.filter_map(|(key, _)| Key::from_bytes(&key).ok()).chain(dropped).collect()
+}
+
 /// Returns the callers of some writes with their keys, groups and policies, then the organization's
-/// places, and then the written entities.
+/// places, and then the written entities with the former holders of their names.
 fn surroundings(identity: &dyn Merged, writes: &[Write<'_>]) -> Vec<Entity> {
     let callers = writes
         .iter()
@@ -166,7 +180,14 @@ fn surroundings(identity: &dyn Merged, writes: &[Write<'_>]) -> Vec<Entity> {
     }
     let written = writes.iter().map(|(key, _)| Slot::of(key));
     let written = written.flat_map(|slot| [Some(slot.entity), slot.target()]).flatten();
-    all.extend(BTreeSet::from_iter(written));
+    for own in BTreeSet::from_iter(written) {
+        if all.len() >= SEARCHED_MAX {
+            break;
+        }
+        let former = Bin::new(identity, own.account).former_holders(own.id);
+        all.push(own);
+        all.extend(former.into_iter().map(|(id, _)| Entity { id, ..own }));
+    }
     all.truncate(SEARCHED_MAX);
     all
 }

@@ -3,7 +3,10 @@
 //! **Invariants.** The lists err towards a warning: a replaced document or password counts as a
 //! revocation.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    cell::LazyCell,
+    collections::{BTreeMap, BTreeSet},
+};
 
 use crdt::{Dot, Value};
 use model::{Key, UniqueIdKind};
@@ -13,8 +16,12 @@ use super::{Decision, Member, Race, count, doubted, plan::Results, targets, whol
 use crate::{
     ConflictKind, Merged,
     merge::{creation, inbox::Subject, revocations::access},
+    recycle_bin::{entries::Bin, raced::bears_on_access},
     resolution::{caller, side::is_credential, ways::Slot},
-    state::index::call_kind::NOT_FOUND,
+    state::{
+        field::{self, HEAD, NAME, USER_DISABLED},
+        index::call_kind::NOT_FOUND,
+    },
 };
 
 /// The most items that each list names.
@@ -27,13 +34,12 @@ pub(super) fn of(
 ) -> v1::PreviewWarnings {
     let mut undone = BTreeMap::new();
     for member in members {
-        if let Subject::Slot(key) = member.subject
-            && let Some(value) = results.get(key)
-            && !wholes(key).any(|whole| results.get(&whole) == Some(&None))
-            && let Some(call) = revocation(identity, (member.race, decision), key, value.as_ref())
-        {
-            undone.insert(key.clone(), call);
-        }
+        let Subject::Slot(key) = member.subject else { continue };
+        let is_deleted = wholes(key).any(|whole| results.get(&whole) == Some(&None));
+        let Some(value) = results.get(key).filter(|_| !is_deleted) else { continue };
+        let call = revocation(identity, (member.race, decision), key, value.as_ref());
+        undone.extend(call.map(|call| (key.clone(), call)));
+        undone.extend(left_behind(identity, (member.race, decision), key, value.is_some()));
     }
     let keys = BTreeSet::from_iter(undone.keys().cloned());
     let returning = keys
@@ -82,13 +88,61 @@ fn revocation<'a>(
         (_, Decision::Keep) => {
             let bytes = key.to_bytes();
             let mut all = own.flat_map(|side| identity.doubts().doubters(&bytes, &side.dot));
-            let missed = all.find(|it| it.meta.call.action.ends_with(NOT_FOUND));
+            let record = LazyCell::new(|| {
+                let record = Bin::new(identity, key.account).revocations(key.id);
+                let tag = if key.field.tag == HEAD.tag() { NAME.tag() } else { key.field.tag };
+                record.of(tag, &key.field.qualifier)
+            });
+            let missed = all.find(|it| {
+                it.meta.call.action.ends_with(NOT_FOUND)
+                    || record.iter().any(|own| own.is_of_namesake && own.entry.dot == it.dot)
+            });
             return missed.filter(|_| widens(None)).map(|it| (&it.dot, &*it.meta));
         }
         _ => own.collect(),
     };
     let last = overruled.into_iter().rfind(|side| widens(side.value.as_deref()))?;
     Some((&last.dot, &last.meta))
+}
+
+/// Returns the restrictions that stay with an entity while another gets its name.
+fn left_behind<'a>(
+    identity: &'a dyn Merged,
+    (race, decision): (Race<'a>, Decision),
+    key: &Key,
+    has_value: bool,
+) -> Vec<(Key, (&'a Dot, &'a Meta))> {
+    let (bin, bytes, tag) = (Bin::new(identity, key.account), key.to_bytes(), key.field.tag);
+    let (holders, calls) = match (race, decision) {
+        (Race::Doubt, Decision::Keep) if tag == NAME.tag() && has_value => {
+            let own = doubted(identity, key).map(|(side, _)| side.dot);
+            let calls = own.flat_map(|dot| identity.doubts().doubters(&bytes, &dot));
+            let holders = bin.former_holders(key.id).into_iter().map(|(id, _)| id);
+            (Vec::from_iter(holders), Vec::from_iter(calls.map(|it| (&it.dot, &*it.meta))))
+        }
+        (Race::Calls(sides), _)
+            if tag == HEAD.tag() && !has_value && bin.namesakes(key.id).len() > 1 =>
+        {
+            (vec![key.id], sides.iter().map(|it| (&it.dot, &*it.meta)).collect())
+        }
+        (Race::Doubt | Race::Calls(_) | Race::Other, _) => return Vec::new(),
+    };
+    let mut found = Vec::new();
+    for (holder, call) in holders.iter().flat_map(|id| calls.iter().map(move |it| (*id, *it))) {
+        let written = targets::written_by(identity, call.0, bin.entity(holder)).into_iter();
+        found.extend(written.filter(|it| may_restrict(identity, it, call.0)).map(|it| (it, call)));
+    }
+    found
+}
+
+/// A kept user stays disabled, and a removal has a warning of its own.
+fn may_restrict(identity: &dyn Merged, key: &Key, call: &Dot) -> bool {
+    let (row, sides) = (field::rules(key.field.tag), identity.state().get(&key.to_bytes()));
+    bears_on_access(key)
+        && !row.identifies()
+        && row.tag != USER_DISABLED.tag()
+        && sides.iter().all(|side| side.dot != *call || side.value.is_some())
+        && (!row.is_link() || access::limits(identity, key, Some(&[])))
 }
 
 /// Returns true if a slot decides whether a principal or a credential authenticates.

@@ -17,8 +17,10 @@ pub(crate) enum Topic {
     Holder,
     /// The part led to the entity.
     Target,
-    /// The entity was deleted or brought back. A deletion is also listed by name.
+    /// The entity was deleted, renamed or brought back. A deletion is also listed by its names.
     Life,
+    /// An entity had this name before a rename.
+    Renamed,
     /// The entity is the successor of a deleted one.
     Successor,
 }
@@ -30,6 +32,7 @@ impl Topic {
             Self::Holder => "holder",
             Self::Target => "target",
             Self::Life => "life",
+            Self::Renamed => "renamed",
             Self::Successor => "successor",
         };
         Marker::Bin(account, word, address).id().expect("21 capitals and digits are an id")
@@ -43,10 +46,16 @@ pub(crate) fn topics(account: AccountId, value: &[u8]) -> BTreeSet<UniqueId> {
     let deleted = kind.filter(|_| is_deletion(entry.cause())).map(|it| by_name(it, &entry.arn));
     let parts = entry.parts.iter();
     let named = parts.flat_map(|it| [(Topic::Holder, &it.holder), (Topic::Target, &it.target)]);
-    let has_part = |id: &String| entry.parts.iter().any(|it| it.holder == *id);
-    let topic = |id| if has_part(id) { Topic::Holder } else { Topic::Target };
+    let topic = |id: &String| {
+        let has_part = entry.parts.iter().any(|it| it.holder == *id);
+        let is_target = || entry.parts.iter().any(|it| it.target == *id);
+        has_part.then_some(Topic::Holder).or_else(|| is_target().then_some(Topic::Target))
+    };
+    let lost = entry.names.iter().filter(|it| it.id == entry.entity);
+    let way = if deleted.is_some() { Topic::Life } else { Topic::Renamed };
     let named = named
-        .chain(entry.names.iter().map(|it| (topic(&it.id), &it.name)))
+        .chain(entry.names.iter().filter_map(|it| Some((topic(&it.id)?, &it.name))))
+        .chain(lost.map(|it| (way, &it.name)))
         .chain([(Topic::Life, &entry.entity), (Topic::Successor, &entry.successor)])
         .chain(deleted.iter().map(|name| (Topic::Life, name)))
         .filter(|(_, it)| !it.is_empty());

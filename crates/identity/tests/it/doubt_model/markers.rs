@@ -227,7 +227,9 @@ impl Markers {
 
     fn add_fact(&mut self, model: &Model, tx: &Tx, &Key { account, id, .. }: &Key, fact: Fact) {
         match fact {
-            Fact::Whole | Fact::Untrusted | Fact::Restricted(_) => self.needs.extend([id]),
+            Fact::Whole | Fact::Succeeds | Fact::Untrusted | Fact::Restricted(_) => {
+                self.needs.extend([id])
+            }
             Fact::NoChange | Fact::BriefIssue => self.needs.extend([marker::anything()]),
             Fact::Description => self.need(Description(id)),
             Fact::Exists => self.need(Existence(id)),

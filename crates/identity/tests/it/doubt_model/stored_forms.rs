@@ -15,6 +15,7 @@ fn each_fact_keeps_its_text() {
     let (account, id) = example();
     for (fact, text) in [
         (Whole, "all"),
+        (Succeeds, "succeeds"),
         (Exists, "exists"),
         (Password, "password"),
         (PasswordPolicy, "password-policy"),

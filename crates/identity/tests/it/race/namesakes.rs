@@ -42,7 +42,7 @@ struct Subject {
 
 const MEMBER: &str =
     "PutGroupPolicy g i allow:s3:*; AddUserToGroup g bob; ScimUpdateUser bob - id:x";
-const SUBJECTS: [Subject; 4] = [
+const SUBJECTS: [Subject; 5] = [
     Subject {
         setup: MEMBER,
         principals: &["user/bob"],
@@ -53,6 +53,8 @@ const SUBJECTS: [Subject; 4] = [
             "ImportUser bob group:h",
             "DeleteGroupPolicy g i",
             "ImportGroup g",
+            "PutGroupPolicy g i allow:ec2:*",
+            "PutGroupPolicy g no deny:s3:*",
         ],
         moves: &[
             "ScimDeleteGroup g",
@@ -70,6 +72,9 @@ const SUBJECTS: [Subject; 4] = [
             "ScimUpdateUser bob - inactive",
             "RemoveUserFromGroup g bob",
             "ImportUser bob",
+            "DisableUser eve",
+            "RemoveUserFromGroup g eve",
+            "PutUserPolicy bob no deny:s3:*",
         ],
         moves: &[
             "ScimDeleteUser bob",
@@ -79,9 +84,30 @@ const SUBJECTS: [Subject; 4] = [
         ],
     },
     Subject {
+        setup: "PutGroupPolicy g i allow:s3:*; PutGroupPolicy g no denytagged:s3:*; \
+            PutGroupPolicy h no deny:s3:*; AddUserToGroup g bob",
+        principals: &["user/bob"],
+        revocations: &[
+            "TagUser bob team=x",
+            "AddUserToGroup h bob",
+            "PutUserPermissionsBoundary bob D",
+            "DisableUser bob",
+        ],
+        moves: &[
+            "ScimDeleteUser bob",
+            "UpdateUser bob old",
+            "CreateUser bob; AddUserToGroup g bob",
+            "Undelete #bob; EnableUser bob",
+        ],
+    },
+    Subject {
         setup: "AttachRolePolicy ops P",
         principals: &["role/ops"],
-        revocations: &["DetachRolePolicy ops P", "ImportRole ops trusts:bob"],
+        revocations: &[
+            "DetachRolePolicy ops P",
+            "ImportRole ops trusts:bob",
+            "CreatePolicyVersion P allow:ec2:* default",
+        ],
         moves: &[
             "DetachRolePolicy ops P; DeleteRole ops",
             "CreateRole ops trusts:bob; AttachRolePolicy ops P",
@@ -196,9 +222,13 @@ impl Subject {
         }
         // A call means the external id of the user that it found, unless it had a choice.
         let own = &race.operations[at];
-        let mut calls = race.operations.iter().enumerate();
-        let had_choice = calls.any(|(at, it)| own.seen >> at & 1 == 1 && it.text.contains("eve"));
-        let by_id = (!own.is_missed && !had_choice).then(|| revocation.replace("bob", "eve"));
+        let (name, other) =
+            if revocation.contains("eve") { ("eve", "bob") } else { ("bob", "eve") };
+        let seen = race.operations.iter().enumerate().filter(|(at, _)| own.seen >> at & 1 == 1);
+        let mut names = race.names.clone();
+        seen.filter(|(_, it)| !it.is_missed).for_each(|(_, it)| it.naming.apply(&mut names));
+        let had_choice = names.values().any(|it| it == other);
+        let by_id = (!own.is_missed && !had_choice).then(|| revocation.replace(name, other));
         by_id.into_iter().chain([revocation.to_owned()]).any(|call| {
             let mut node = Node { identity: race.merged.clone(), log: Vec::new(), seen: 0 };
             world.operate((0, &mut node), (&[], &[]), &call, 1_000);

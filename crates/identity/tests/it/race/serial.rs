@@ -417,3 +417,22 @@ fn hash(value: impl Hash) -> u64 {
     value.hash(&mut hasher);
     hasher.finish()
 }
+
+#[test]
+fn the_orders_skip_only_a_hold_that_its_own_author_released() {
+    let world = World::new();
+    for (calls, is_refused) in [
+        ("a adm!HoldUser bob", true),
+        ("a adm!HoldUser bob; c sub!ImportUser bob doc:allow:s3:*", true),
+        ("a adm!HoldUser bob; a adm!ImportUser ann", true),
+        ("a adm!HoldUser bob; a adm!ImportUser bob doc:allow:s3:*", false),
+    ] {
+        let plan = format!("PutUserPolicy bob i allow:s3:* | {calls}");
+        let race = world.race(&plan.parse().unwrap());
+        let subjects = Subjects::of(&race);
+        let serial = Orders::new(&world, &race, &subjects).every(&Holders::new());
+        let bob = world.find(&race.merged, "User", "bob").unwrap();
+        let question = format!(r#"May({bob}, "s3:GetObject")"#);
+        assert_eq!(subjects.name(!serial.by_all).contains(&question), is_refused, "{calls}");
+    }
+}
