@@ -112,12 +112,19 @@ impl Probe {
     /// Returns true if a policy may make its holder privileged. The lines of `seen` are a user's
     /// name, and then the patterns of the roles that the holder was known to reach.
     pub fn is_exceeded_by(self, powers: &Powers, document: &Document, seen: &str) -> bool {
-        let (name, known) = seen.split_once('\n').unwrap_or((seen, ""));
+        let known = seen.split_once('\n').map_or("", |(_, known)| known);
         let is_new = |pattern: &String| known.lines().all(|it| it != pattern);
-        document.statements().iter().filter(|it| it.effect() == Effect::Allow).any(|it| {
-            self.finds_power(powers, it, Some(name).filter(|name| !name.is_empty()))
-                || it.is_about(ASSUME) && patterns(it, &Context::new()).iter().any(is_new)
-        })
+        let mut allows = document.statements().iter().filter(|it| it.effect() == Effect::Allow);
+        self.has_power_in(powers, document, seen)
+            || allows
+                .any(|it| it.is_about(ASSUME) && patterns(it, &Context::new()).iter().any(is_new))
+    }
+
+    /// The same without the roles to which the policy leads, which may be harmless.
+    pub(crate) fn has_power_in(self, powers: &Powers, document: &Document, seen: &str) -> bool {
+        let name = seen.lines().next().filter(|name| !name.is_empty());
+        let mut allows = document.statements().iter().filter(|it| it.effect() == Effect::Allow);
+        allows.any(|it| self.finds_power(powers, it, name))
     }
 
     fn finds_power(self, powers: &Powers, statement: &Statement, user_name: Option<&str>) -> bool {

@@ -236,7 +236,12 @@ fn doubted<'a>(
 ) -> impl Iterator<Item = (&'a Sibling<Meta>, &'a Doubter<Meta>)> + use<'a> {
     let key = key.to_bytes();
     let sides = Some(identity.slot(&key)).filter(|sides| differ(sides)).unwrap_or_default();
-    sides.iter().filter_map(move |side| Some((side, identity.doubts().doubter(&key, &side.dot)?)))
+    // A view shows the state before all writes as a removal by a doubter, which may be one of them.
+    let is_write = |side: &&Sibling<Meta>| {
+        side.value.is_some() || sides.iter().all(|it| it.dot != side.dot || it.value.is_none())
+    };
+    let writes = sides.iter().filter(is_write);
+    writes.filter_map(move |side| Some((side, identity.doubts().doubter(&key, &side.dot)?)))
 }
 
 /// Returns the slots of the credential, SCP and entity that a slot is a part of.

@@ -28,7 +28,10 @@ use super::{
 };
 use crate::{
     Merged, Reader,
-    authz::{privileged::Probe, summary::Summary},
+    authz::{
+        privileged::{self, Probe},
+        summary::Summary,
+    },
     facts::record::{Decision, Record, arn_slots},
     iam::{policy::aws::AwsPolicy, timed::is_grant_write},
     organizations::organization::whole,
@@ -156,8 +159,16 @@ pub(super) fn refused(
 ) -> When {
     let inputs = Outlook { before: outlook.deps, ..outlook };
     let pinned = record.pinned.iter().map(|key| changed(inputs, record, key));
-    let decisions = record.decisions.iter();
-    let decisions = decisions.map(|it| Recheck::new(outlook, documents, record, it).refused());
+    let recheck = |decision| Recheck::new(outlook, documents, record, decision);
+    let decisions = record.decisions.iter().map(|decision| {
+        let found = recheck(decision).refused();
+        if !outlook.needs_certainty() || Probe::of(&decision.action).is_none() {
+            return found;
+        }
+        // The caller may have another permission, which also covers a privileged user.
+        let own = record.decisions.iter().filter(|it| Probe::of(&it.action).is_none());
+        found.and(&When::any(own.map(|it| Recheck { is_promoted: true, ..recheck(it) }.refused())))
+    });
     let found = When::any(pinned.chain(decisions));
     if depth == 0 && !outlook.needs_certainty() {
         return found;
@@ -236,6 +247,8 @@ struct Recheck<'a> {
     resources: Vec<(String, When)>,
     /// True if `Allow` and `Deny` change places, as [`mirrored`] explains.
     is_mirrored: bool,
+    /// True if the call's target counts as privileged.
+    is_promoted: bool,
 }
 
 impl<'a> Recheck<'a> {
@@ -246,8 +259,8 @@ impl<'a> Recheck<'a> {
         decision: &'a Decision,
     ) -> Self {
         let inputs = Outlook { before: outlook.deps, ..outlook };
-        let resources = arns(inputs, decision);
-        Self { outlook, inputs, documents, record, decision, resources, is_mirrored: false }
+        let (resources, is_mirrored, is_promoted) = (arns(inputs, decision), false, false);
+        Self { outlook, inputs, documents, record, decision, resources, is_mirrored, is_promoted }
     }
 
     fn refused(&self) -> When {
@@ -377,8 +390,11 @@ impl<'a> Recheck<'a> {
             _ => {}
         }
         if let Some(probe) = Probe::of(action) {
-            let denies =
-                probe.is_exceeded_by(self.documents.powers, document, &self.decision.resource);
+            let (powers, seen) = (self.documents.powers, &self.decision.resource);
+            let denies = match self.outlook.needs_certainty() {
+                true => probe.has_power_in(powers, document, seen),
+                false => probe.is_exceeded_by(powers, document, seen),
+            };
             return Sway { denies: When::always_if(denies), fails: When::always() };
         }
         let (mut recorded, mut stale, mut is_stale) = (Context::new(), Vec::new(), When::NEVER);
@@ -389,6 +405,10 @@ impl<'a> Recheck<'a> {
                 lacks_key = true;
                 continue;
             };
+            if self.is_promoted && key == privileged::KEY {
+                recorded.insert_many(key, ["true"]);
+                continue;
+            }
             recorded.insert_many(key, values);
             for slot in self.decision.slots_of(key) {
                 stale.push(key);
