@@ -1,7 +1,8 @@
 //! Joins an undeleted entity with its former self, while a concurrent call keeps that in conflict.
 //!
 //! A node that lacks a deletion changes the old id, and the undelete gives a new one. The two
-//! entities are then *twins*. An entity in conflict also has the former holders of its name as twins.
+//! entities are then *twins*. While a group or policy is in conflict, the former holders of its
+//! name are its twins too.
 //!
 //! **Invariants.** A link to either twin brings the `Deny` statements of both. A decision that
 //! deletes the old twin moves its restrictions to the new one.

@@ -138,7 +138,7 @@ fn traces(identity: &dyn Merged, dot: &Dot, writes: &[Write<'_>]) -> Vec<Key> {
     found
 }
 
-/// Returns an entity's slots that hold a transaction's write, or held it until the entity's deletion.
+/// Returns an entity's slots that hold a transaction's write, or held it until their collection.
 pub(super) fn written_by(identity: &dyn Merged, dot: &Dot, entity: Entity) -> Vec<Key> {
     let prefix = Key::entity_prefix(entity.account, entity.id);
     let slots = identity.state().range(&prefix);
