@@ -67,6 +67,7 @@ pub(crate) fn note_decision(
         resource: (*resource).to_owned(),
         is_bound: scp::binds(identity, caller),
         is_granted,
+        is_optional: false,
         target: None,
         keys: widened.as_ref().unwrap_or(keys).record(known),
     };
@@ -86,6 +87,24 @@ pub(crate) fn note_decision(
     });
 }
 
+/// Returns true if the caller has a permission without which the command only does less.
+pub(crate) fn has_optional<T, E>(
+    identity: &dyn Reader,
+    demand: impl FnOnce() -> Result<T, E>,
+) -> bool {
+    let known = identity.with_footprint(|footprint| footprint.decisions.len()).unwrap_or_default();
+    let is_allowed = demand().is_ok();
+    identity.with_footprint(|footprint| {
+        for mut new in footprint.decisions.split_off(known) {
+            new.decision.is_optional = true;
+            if !footprint.decisions.contains(&new) {
+                footprint.decisions.push(new);
+            }
+        }
+    });
+    is_allowed
+}
+
 /// Notes that the call needs a principal to be unprivileged, and the markers of its gains.
 pub(crate) fn note_unprivileged(
     identity: &dyn Reader,
@@ -99,6 +118,7 @@ pub(crate) fn note_unprivileged(
         resource: seen,
         is_bound: false,
         is_granted: true,
+        is_optional: false,
         target: None,
         keys: KeyList::new(std::iter::empty()).record(|_| None),
     };

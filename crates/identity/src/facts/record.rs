@@ -51,6 +51,7 @@ pub(crate) struct Decision {
     pub(crate) resource: String,
     pub(crate) is_bound: bool,
     pub(crate) is_granted: bool,
+    pub(crate) is_optional: bool,
     pub(crate) target: Option<Target>,
     pub(crate) keys: RecordedKeys,
 }
@@ -141,6 +142,7 @@ impl Decision {
             resource: decision.resource,
             is_bound: decision.is_bound,
             is_granted: decision.is_granted,
+            is_optional: decision.is_optional,
             target,
             keys: RecordedKeys::read(decision.common_keys, decision.keys)?,
         })
@@ -159,6 +161,7 @@ impl Decision {
             resource: self.resource,
             is_bound: self.is_bound,
             is_granted: self.is_granted,
+            is_optional: self.is_optional,
             target: self.target.map(target),
             keys: self.keys.others,
             common_keys: self.keys.common,

@@ -11,8 +11,9 @@ use wire::v1::BinCause;
 
 use super::Job;
 use crate::{
+    Error,
     authz::authorize::demand_entity,
-    call::writes::Writes,
+    call::{decisions::has_optional, writes::Writes},
     iam::timed::is_grant_write,
     merge::revocations::access,
     recycle_bin::{entries::Bin, parts::slot, revocations::Removal},
@@ -50,7 +51,10 @@ pub(super) fn repeated(
             slot.field.qualifier.parse().ok().filter(|_| slot.field.tag == MEMBERSHIP.tag());
         let on = Entity { id: group.unwrap_or(entity.id), ..entity };
         let actions = resolution::actions(identity, &slot, value.as_deref())?;
-        actions.iter().all(|action| is_permitted(job, action, on)).then_some(())?;
+        actions
+            .iter()
+            .all(|action| has_optional(identity, || demand(job, action, on)))
+            .then_some(())?;
         // The update stays doubted with that write, but a rejection upholds its revocations.
         let sources = sides.iter().map(|side| (side.dot.actor, side.dot.counter));
         identity.with_footprint(|footprint| footprint.sources.extend(sources));
@@ -120,10 +124,10 @@ pub(super) fn permitted_removal(job: Job<'_>, entity: Entity, word: &str) -> Opt
         Some(UniqueIdKind::InstanceProfile) => "iam:RemoveRoleFromInstanceProfile".to_owned(),
         Some(_) | None => format!("iam:Detach{word}Policy"),
     };
-    is_permitted(job, &action, entity).then_some(action)
+    demand(job, &action, entity).is_ok().then_some(action)
 }
 
-fn is_permitted(Job { identity, ctx, .. }: Job<'_>, action: &str, on: Entity) -> bool {
+fn demand(Job { identity, ctx, .. }: Job<'_>, action: &str, on: Entity) -> Result<(), Error> {
     let keys = UNKNOWN_KEYS.map(|key| (key.to_owned(), ContextValue::Unknown));
-    demand_entity(identity, ctx, action, on, keys.into()).is_ok()
+    demand_entity(identity, ctx, action, on, keys.into())
 }

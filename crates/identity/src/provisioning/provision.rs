@@ -10,6 +10,7 @@ use super::{ProfileChange, batch::Batch};
 use crate::{
     Ctx, EntityName, EntityType, Error, Merged, Outcome, Quota, Rename, Reply,
     authz::authorize::demand,
+    call::decisions::has_optional,
     directory::{Kind, Subject, names::directory_name},
     facts::fact::Fact,
     iam::{
@@ -217,10 +218,12 @@ impl Batch<'_> {
             !is_member
         }));
         // A listed member stays if an administrator rejects the call that added it.
-        if !repeated.is_empty() && self.demand("iam:AddUserToGroup", subject).is_ok() {
+        let mut may = |action| has_optional(identity, || self.demand(action, subject));
+        if !repeated.is_empty() && may("iam:AddUserToGroup") {
             add.extend(repeated.into_iter().take(returning::MEMBERS_MAX));
         }
-        let may_remove = self.demand("iam:RemoveUserFromGroup", subject).is_ok();
+        let may_remove = may("iam:RemoveUserFromGroup");
+        let may_change = may_remove || may("iam:AddUserToGroup");
         if may_remove {
             // Neither a rejection nor an undelete may bring an omitted member back.
             remove.extend(returning::members(identity, call, group.id, members));
@@ -230,7 +233,7 @@ impl Batch<'_> {
             remove.extend(deleted.take(DELETED_MEMBERS_MAX));
         }
         // A caller that may change no member could not have undone a concurrent change either.
-        if may_remove || self.demand("iam:AddUserToGroup", subject).is_ok() {
+        if may_change {
             group::mark_replacement(&mut self.writes, group.id);
             let is_exact = add.is_subset(members) && remove.is_disjoint(members);
             if is_exact {

@@ -160,13 +160,15 @@ pub(super) fn refused(
     let inputs = Outlook { before: outlook.deps, ..outlook };
     let pinned = record.pinned.iter().map(|key| changed(inputs, record, key));
     let recheck = |decision| Recheck::new(outlook, documents, record, decision);
-    let decisions = record.decisions.iter().map(|decision| {
+    let counts = |it: &&Decision| !(it.is_optional && outlook.needs_certainty());
+    let decisions = record.decisions.iter().filter(counts).map(|decision| {
         let found = recheck(decision).refused();
         if !outlook.needs_certainty() || Probe::of(&decision.action).is_none() {
             return found;
         }
         // The caller may have another permission, which also covers a privileged user.
-        let own = record.decisions.iter().filter(|it| Probe::of(&it.action).is_none());
+        let own =
+            record.decisions.iter().filter(counts).filter(|it| Probe::of(&it.action).is_none());
         found.and(&When::any(own.map(|it| Recheck { is_promoted: true, ..recheck(it) }.refused())))
     });
     let found = When::any(pinned.chain(decisions));

@@ -23,7 +23,7 @@ use crate::{
     Caller, Ctx, Merged, NameKey,
     authority::revocation,
     authz::authorize::{Extra, demand_entity},
-    call::rules::CommandRules,
+    call::{decisions::has_optional, rules::CommandRules},
     credentials::{api_key, service_credential::unknown_service},
     directory,
     facts::{fact::Fact, marker::Marker},
@@ -72,9 +72,7 @@ pub(crate) fn reach_namesakes(
     if !identity.index().crowded().is_empty() {
         // A replacement that removes no member succeeds without the permission to remove one.
         let is_list = removal.parts.iter().any(|part| matches!(part, Part::MembersBut(_)));
-        let live = live.filter(|it| {
-            !is_list || demand_entity(identity, ctx, &missed.action, *it, Vec::new()).is_ok()
-        });
+        let live = live.filter(|it| !is_list || missed.may_reach(*it, Extra::new()));
         missed.remove_returning(&removal, live);
     }
     identity.without_copying(|| missed.disable_doubles(&removal, live));
@@ -151,9 +149,7 @@ impl<'a> Missed<'a> {
                 keys.clone_from(own);
             }
         }
-        others.retain(|it| {
-            demand_entity(self.identity, self.ctx, &self.action, *it, keys.clone()).is_ok()
-        });
+        others.retain(|it| self.may_reach(*it, keys.clone()));
         for owner in others.into_iter().chain(live) {
             if removal.offboards != Some(Offboarding::Disables) {
                 removal.parts.iter().for_each(|part| self.repeat_part(owner, part));
@@ -198,7 +194,7 @@ impl<'a> Missed<'a> {
         for other in
             named.filter(may_be_same_person).filter(|it| *it != user && identity.may_exist(*it))
         {
-            if demand_entity(identity, ctx, &self.action, other, Extra::new()).is_ok() {
+            if self.may_reach(other, Extra::new()) {
                 write(&mut self.writes, identity, other, UserStatus::Disabled, ctx.now);
             }
         }
@@ -241,16 +237,17 @@ impl<'a> Missed<'a> {
                         && names.must().is_some_and(|it| fold(&it.text) != fold(name))
                         && identity.slot(key).iter().any(|it| !identity.doubts().is_stable(&it.dot))
                 });
-                let is_allowed = || {
-                    !is_owner
-                        || demand_entity(identity, self.ctx, &self.action, entity, Extra::new())
-                            .is_ok()
-                };
+                let is_allowed = || !is_owner || self.may_reach(entity, Extra::new());
                 if has_left && is_allowed() {
                     self.writes.reassert_of(identity, &NAME, id, "");
                 }
             }
         }
+    }
+
+    fn may_reach(&self, entity: Entity, keys: Extra) -> bool {
+        let Self { identity, ctx, action, .. } = self;
+        has_optional(*identity, || demand_entity(*identity, ctx, action, entity, keys))
     }
 
     fn repeat_part(&mut self, owner: Entity, part: &Part) {
