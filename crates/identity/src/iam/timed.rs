@@ -24,7 +24,9 @@ pub use self::{
 };
 pub(crate) use self::{
     commands::{create, duration_key, end, expire, extend},
-    link::{Link, has_ended, is_grant, is_grant_write, may_be_lost, may_be_permanent},
+    link::{
+        Link, has_ended, hides_permanent, is_grant, is_grant_write, may_be_lost, may_be_permanent,
+    },
     list::show,
 };
 use super::{attachment::Edge, group::Membership};

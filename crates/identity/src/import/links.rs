@@ -133,7 +133,15 @@ impl Edit<'_> {
             Term::Until(_) | Term::Permanent | Term::Never => (ctx.now.ms(), String::new()),
         };
         let granted_by = ctx.caller.arn(identity).to_string();
-        Ok(v1::Tenure { ends_ms: end.ms(), starts_ms, reason, granted_by, only_extends: false })
+        let (ends_ms, follows_permanent) = (end.ms(), link.follows_permanent(identity));
+        Ok(v1::Tenure {
+            ends_ms,
+            starts_ms,
+            reason,
+            granted_by,
+            only_extends: false,
+            follows_permanent,
+        })
     }
 
     fn name_of(&self, link: Link) -> String {

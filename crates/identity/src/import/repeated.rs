@@ -43,7 +43,7 @@ pub(super) fn repeated(
         let value = unstable.find(|it| it.meta.call.author != ctx.caller.author())?.value.clone();
         // An update leaves unlisted grants.
         let has_all = field::of(&key).is_bin_part()
-            && !doubts.had_grant(identity.state(), &key)
+            && (!doubts.had_grant(identity.state(), &key) || doubts.was_permanent(&key))
             && is_in_dump(&slot);
         let agrees = writes.get(&key).map_or(has_all && value.is_none(), |own| *own == value);
         (agrees && !differ(sides) && slot.field.tag != HEAD.tag()).then_some(())?;

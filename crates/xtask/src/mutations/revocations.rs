@@ -209,4 +209,25 @@ pub(super) const MUTATIONS: &[Mutation] = &[
         to: "!(has_deleted_end && false &&",
         caught_by: CASES,
     },
+    Mutation {
+        name: "a doubted grant shields a permanent member",
+        file: "crates/identity/src/iam/timed/link.rs",
+        from: "it.follows_permanent)",
+        to: "it.follows_permanent && false)",
+        caught_by: CASES,
+    },
+    Mutation {
+        name: "reject returns a member that a grant hid",
+        file: "crates/identity/src/resolution/cause/reject.rs",
+        from: "if value.is_some() && was_hidden",
+        to: "if value.is_none() && was_hidden",
+        caught_by: CASES,
+    },
+    Mutation {
+        name: "an optional permission counts as needed",
+        file: "crates/identity/src/call/decisions.rs",
+        from: "new.decision.is_optional = true;",
+        to: "new.decision.is_optional = false;",
+        caught_by: CASES,
+    },
 ];

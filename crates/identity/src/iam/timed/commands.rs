@@ -172,6 +172,7 @@ fn write(
         reason: reason.clone(),
         granted_by: ctx.caller.arn(identity).to_string(),
         only_extends: super::longest::only_extends(identity, link),
+        follows_permanent: link.follows_permanent(identity),
     };
     if let Term::Until(active) = Term::of(&stored)
         && ctx.now.ms() < active.ends_ms

@@ -3,7 +3,7 @@
 //! **Invariants.** Of concurrent values, the first end counts. Beside a removal, none allows.
 
 use model::{Timestamp, UniqueId, UniqueIdKind};
-use wire::v1;
+use wire::{Message as _, v1};
 
 use crate::{
     Read, Reader,
@@ -54,6 +54,21 @@ impl Link {
         active.min_by_key(|side| side.ends_ms).cloned().unwrap_or_default()
     }
 
+    /// Returns true if a new grant hides a permanent value that may return, and then makes the call
+    /// depend on that value's removal. A replacement leaves the grant, but would remove that value.
+    pub(crate) fn follows_permanent(self, identity: &dyn Reader) -> bool {
+        let (key, doubts) = (self.key(), identity.doubts());
+        let sides = identity.without_copying(|| identity.slot(&key));
+        let unstable = || sides.iter().filter(|side| !doubts.is_stable(&side.dot));
+        let follows = identity.merges_by_name()
+            && (sides.iter().any(is_permanent)
+                || unstable().next().is_some() && doubts.was_permanent(&key));
+        let removals = unstable().filter(|side| follows && side.value.is_none());
+        let removals = Vec::from_iter(removals.map(|side| (side.dot.actor, side.dot.counter)));
+        identity.with_footprint(|footprint| footprint.sources.extend(removals));
+        follows
+    }
+
     pub(crate) fn put(self, writes: &mut Writes, tenure: &v1::Tenure) {
         writes.put_of(self.field(), self.holder.id, self.target.as_str(), tenure);
     }
@@ -93,6 +108,12 @@ pub(crate) fn may_be_lost(identity: &dyn Reader, key: &[u8]) -> bool {
         && sides.iter().any(|side| is_grant_write(key, side.value.as_deref()))
         && (permanent.all(|side| identity.doubts().doubter(key, &side.dot).is_some())
             || identity.doubts().has_missed_removal(key))
+}
+
+/// Returns true for a grant that [`Link::follows_permanent`].
+pub(crate) fn hides_permanent(key: &[u8], value: Option<&[u8]>) -> bool {
+    let grant = value.filter(|_| is_grant_write(key, value));
+    grant.is_some_and(|it| v1::Tenure::decode(it).is_ok_and(|it| it.follows_permanent))
 }
 
 /// Returns true if a write gives a membership or an attachment an end.

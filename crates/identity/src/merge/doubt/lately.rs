@@ -14,6 +14,7 @@ use wire::transaction::Meta;
 use super::{Doubts, Unsettled, name, says_nothing, when::Cause};
 use crate::{
     facts::marker::Marker,
+    iam::timed::hides_permanent,
     state::{
         entity::Entity,
         field::NAME,
@@ -118,7 +119,8 @@ impl Doubts {
     }
 
     /// Returns the causes that make a missed removal apply to a write. A removal by an entity's
-    /// former name repeats the new name, and applies once the rename is doubted.
+    /// former name repeats the new name, and applies once the rename is doubted. A grant hides a
+    /// permanent value from each replacement, which applies once the grant is doubted.
     pub(super) fn missed_causes<'a>(
         &'a self,
         key: &[u8],
@@ -128,7 +130,8 @@ impl Doubts {
             && side.meta.call.action.ends_with(NOT_FOUND)
             && Key::tag_of(key) == Some(NAME.tag());
         let all = self.past.doubters(key, &side.dot).iter();
-        all.filter(move |cause| is_by_former_name || cause.is_missed())
+        let is_hiding = !all.as_slice().is_empty() && hides_permanent(key, side.value.as_deref());
+        all.filter(move |cause| is_by_former_name || is_hiding || cause.is_missed())
     }
 
     /// Returns the slots of the names that the latest unsettled transactions changed from this one.

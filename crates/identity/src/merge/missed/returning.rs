@@ -126,8 +126,7 @@ pub(crate) fn members(
         let counts = (tag, qualifier) == (MEMBERSHIP.tag(), group.as_str())
             && all_ids(identity, Entity { account, id }).iter().all(|id| !listed.contains(id))
             && may_return(identity, call, key)
-            && doubts.was_permanent(key)
-            && !doubts.had_grant(identity.state(), key);
+            && doubts.was_permanent(key);
         counts.then_some(id)
     };
     doubts.keys_of_removals(group).filter_map(member).collect()

@@ -17,6 +17,7 @@ use crate::{
     ConflictKind, Merged,
     command::repeated_grant::without_grant,
     console::link,
+    iam::{group::is_permanent, timed::is_grant_write},
     merge::{missed::returning::may_skip, revocations::access},
     recycle_bin::{entries::Bin, former, namesakes::Vacancy, revocations::Removal},
     resolution::{
@@ -39,6 +40,8 @@ const STILL_DENIES: &str =
     "its deletion would lift a Deny that a valid call gave: resolve this conflict by itself";
 const REPLACED: &str = "a valid call restricted the newer entity of this name, and the older one \
     would return without that: resolve their existence and names one by one";
+const BECAME_GRANT: &str = "this access became a grant, and a later import or directory may have \
+    omitted it: keep the calls, or resolve this conflict by itself";
 const OFTEN_DELETED: &str = "this name was deleted so often that a later revocation may have \
     skipped this entity: keep its deletion, or resolve by itself whether it exists";
 
@@ -64,7 +67,21 @@ pub(super) fn value(identity: &dyn Merged, key: &Key) -> Result<Option<Value>, &
         }
     }
     let value = narrowest(identity, key)?.filter(|value| !is_used_link(identity, key, value));
+    if value.is_some() && was_hidden(identity, key) {
+        return Err(BECAME_GRANT);
+    }
     Ok(value.filter(|value| !(has_deleted_end && is_revoked_by_name(identity, key, value))))
+}
+
+/// Returns true if a doubted grant stood in the place of a permanent link.
+fn was_hidden(identity: &dyn Merged, key: &Key) -> bool {
+    let (bytes, doubts) = (key.to_bytes(), identity.doubts());
+    let stored = identity.state().get(&bytes);
+    let is_overwritten = |side: &Sibling<Meta>| stored.iter().all(|it| it.dot != side.dot);
+    let mut all = stored.iter().chain(doubts.gone(&bytes));
+    all.any(|it| {
+        is_grant_write(&bytes, it.value.as_deref()) && doubts.doubter(&bytes, &it.dot).is_some()
+    }) && sound(identity, key).any(|side| is_permanent(side) && is_overwritten(side))
 }
 
 /// Returns true if a valid call removed this item from a namesake, and the item only allows.

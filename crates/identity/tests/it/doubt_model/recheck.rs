@@ -282,9 +282,16 @@ impl<'a> Outlook<'a> {
                 && tx.writes[key].is_some()
                 && self.doubts(tx, key)
         };
-        model.has_missed(all)
-            && (self.latest(key).any(is_by_former_name)
-                || causes.any(|cause| model.has_missed(cause)))
+        // A replacement leaves a grant, but would have removed the permanent value before it.
+        let is_hiding = |tx: &Tx| {
+            is(key, "ATTACHMENT MEMBERSHIP")
+                && decode(&tx.writes[key]).is_some_and(|it: v1::Tenure| it.follows_permanent)
+                && self.doubts(tx, key)
+        };
+        self.latest(key).any(is_hiding)
+            || model.has_missed(all)
+                && (self.latest(key).any(is_by_former_name)
+                    || causes.any(|cause| model.has_missed(cause)))
     }
 
     /// The origin has already acted on its own knowledge of the transactions that it had seen.
