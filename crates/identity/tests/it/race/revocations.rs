@@ -9,8 +9,7 @@
 //! lost if its entity has any access.
 //!
 //! A decision may lose a call in two cases. It overrode the call, which the preview listed as a
-//! cause or a side. Or it had the call, whose own caller some order refuses. That order may leave
-//! out the listed calls of other such callers, after which the call may have needed no permission.
+//! cause or a side. Or it had the call, whose own caller some order refuses.
 //!
 //! Some grants refuse a request as a side effect, as a first MFA device does. They are no
 //! revocations, so a rejection may undo those that it listed.
@@ -34,42 +33,12 @@ const GRANTS: [&str; 3] = ["EnableMFADevice", "RegisterPasskey", "ApproveAccessR
 
 /// Returns a lost operation, with the questions that it should have refused.
 pub(super) fn lost(
-    history @ (_, race, _): (&Plan, &Race, &Subjects),
+    (plan, race, subjects): (&Plan, &Race, &Subjects),
     orders: &mut Orders<'_>,
     serial: &Serial,
     allowed: Bits,
 ) -> Option<(usize, Bits)> {
-    let known = serial.unauthorized;
-    first_lost(history, orders, (serial, known), allowed)?;
-    let more = unauthorized_without(race, orders, known & excuses(race, known).1);
-    first_lost(history, orders, (serial, known | more), allowed)
-}
-
-/// Returns the operations whose callers an order refuses if it may leave out these.
-fn unauthorized_without(race: &Race, orders: &mut Orders<'_>, optional: u64) -> u64 {
-    let (mut found, mut reached, mut open) = (0, BTreeSet::new(), vec![(0, 0)]);
-    while let Some((done, state)) = open.pop() {
-        let is_due =
-            |at: usize| done >> at & 1 == 0 && race.operations[at].predecessors() & !done == 0;
-        for at in (0..race.operations.len()).filter(|at| is_due(*at)) {
-            let next = orders.next(state, at);
-            found |= u64::from(matches!(next, Next::Unauthorized)) << at;
-            let then = if let Next::Done(then) = next { then } else { state };
-            let all =
-                [Some(then), (optional >> at & 1 == 1).then_some(state)].into_iter().flatten();
-            open.extend(all.map(|it| (done | 1 << at, it)).filter(|it| reached.insert(*it)));
-        }
-    }
-    found
-}
-
-fn first_lost(
-    (plan, race, subjects): (&Plan, &Race, &Subjects),
-    orders: &mut Orders<'_>,
-    (serial, unauthorized): (&Serial, u64),
-    allowed: Bits,
-) -> Option<(usize, Bits)> {
-    let (excused, listed) = excuses(race, unauthorized);
+    let (excused, listed) = excuses(race, serial);
     // A help desk's link stops at a promotion. Half of a rejected import can end that promotion.
     let is_demoted = plan.to_string().contains("lim!CreateSignInLink")
         && listed & with_word(race, &["ImportUser"]) != 0;
@@ -90,15 +59,18 @@ fn first_lost(
         };
         let refused = unexplained(allowed & !serial.by_all, excused | listed & !named, true);
         let lost = refused & !unexplained(refused, excused | listed, false);
-        let deleted =
-            call.naming.deleted.iter().filter(|_| !call.is_missed && unauthorized >> at & 1 == 0);
+        let deleted = call
+            .naming
+            .deleted
+            .iter()
+            .filter(|_| !call.is_missed && serial.unauthorized >> at & 1 == 0);
         (at, deleted.fold(lost, |lost, id| lost | allowed & subjects.about(id.as_str())))
     })
     .find(|(_, lost)| *lost != 0)
 }
 
 /// Returns the operations that the decisions may lose, and those that their previews listed.
-fn excuses(race: &Race, unauthorized: u64) -> (u64, u64) {
+fn excuses(race: &Race, serial: &Serial) -> (u64, u64) {
     let (mut excused, mut listed) = (0, 0);
     // A second user with an external id makes that id ambiguous.
     let takes_id = with_word(race, &["ScimCreateUser"]) & with_word(race, &[" id:"]);
@@ -113,7 +85,7 @@ fn excuses(race: &Race, unauthorized: u64) -> (u64, u64) {
             Decision::Side(_) => changes | overwritten(race, changes) | decided,
             _ => doubted & (with_word(race, &GRANTS) | takes_id),
         };
-        excused |= overridden | unauthorized & preview.seen;
+        excused |= overridden | serial.unauthorized & preview.seen;
         excused |= doubted & ordered_by_a_client(race, changes);
         listed |= doubted;
     }
@@ -216,26 +188,5 @@ impl Search<'_, '_> {
             Next::LeftOut => None,
             Next::NameTaken | Next::Needless | Next::Refused | Next::Unauthorized => Some(state),
         }
-    }
-}
-
-#[test]
-fn a_revoked_callers_other_call_excuses_a_removal_only_if_that_lost_its_permission_too() {
-    let world = super::World::new();
-    for (change, is_lost) in [("DeleteUserPolicy adm admin", false), ("TagUser adm a=b", true)] {
-        let plan = format!(
-            "PutGroupPolicy g i allow:s3:*; AddUserToGroup g bob | c adm!ScimUpdateGroup g - only:eve; \
-             c DisableUser adm; a adm!ImportUser bob granted:g; a {change}; a Heal -; a Reject *"
-        );
-        let plan = plan.parse().unwrap();
-        let race = world.race(&plan);
-        let subjects = Subjects::of(&race);
-        let mut orders = Orders::new(&world, &race, &subjects);
-        let serial = orders.every(&super::Holders::new());
-        // As if the decision had made the user a permanent member again.
-        let bob = subjects.about(world.find(&race.merged, "User", "bob").unwrap().as_str());
-        let allowed = bob & subjects.answers(&world, &race.before, subjects.all());
-        let found = lost((&plan, &race, &subjects), &mut orders, &serial, allowed);
-        assert_eq!(found.map(|(at, _)| at), is_lost.then_some(0), "{change}");
     }
 }
