@@ -139,20 +139,22 @@ def test_a_success_is_stale_if_its_name_has_passed_to_another_entity(writ_dev):
     first.update_group(GroupName="staff", NewGroupName="admins")
     first.create_group(GroupName="staff")
 
-    last.detach_user_policy(UserName="ada", PolicyArn=ADMINISTRATOR)
-    last.create_access_key(UserName="ADA")
     last.add_user_to_group(UserName="bob", GroupName="staff")
     trust = {"Effect": "Allow", "Action": "sts:AssumeRole", "Principal": {"AWS": old["Arn"]}}
     last.create_role(RoleName="trusting", AssumeRolePolicyDocument=policy(trust))
     # An identity policy binds no name to an entity.
     document = policy(allow("iam:GetUser", old["Arn"]))
     last.put_user_policy(UserName="bob", PolicyName="ada", PolicyDocument=document)
+    last.create_access_key(UserName="ADA")
+    # This call doubts the new user, so later calls that name it would get an error.
+    last.detach_user_policy(UserName="ada", PolicyArn=ADMINISTRATOR)
     assert missed(writ_dev) == [
         ("missed-removal", "CreateUser"),
-        ("stale-write", "CreateUser"),
         ("stale-write", "CreateGroup"),
         ("stale-write", "CreateUser"),
+        ("stale-write", "CreateUser"),
     ]
+    assert all("for the current" in it["current_answer"] for it in writ_dev.stale_answers())
     removal = writ_dev.stale_answers()[0]
     assert old["UserId"] in removal["answer"]
     assert new["UserId"] in removal["current_answer"]
