@@ -10,10 +10,10 @@ use model::Key;
 use wire::transaction::Meta;
 
 use crate::{
-    COMMANDS, Command, Error, Merged,
+    Command, Error, Merged,
     iam::{
         group::is_permanent,
-        timed::{GrantFault, is_grant_write},
+        timed::{GrantFault, is_copied_end, is_grant_write},
     },
 };
 
@@ -48,8 +48,5 @@ pub(crate) fn check(
 
 /// Returns the value that a side's call would have written to an empty slot.
 pub(crate) fn without_grant(key: &Key, side: &Sibling<Meta>) -> Option<Value> {
-    let is_addition =
-        || COMMANDS.iter().any(|row| row.adds_link && *row.name == *side.meta.call.action);
-    let is_copy = is_grant_write(&key.to_bytes(), side.value.as_deref()) && is_addition();
-    if is_copy { Some(Vec::new().into()) } else { side.value.clone() }
+    if is_copied_end(&key.to_bytes(), side) { Some(Vec::new().into()) } else { side.value.clone() }
 }

@@ -41,6 +41,7 @@ pub(crate) struct Record {
     pub(crate) issues: bool,
     pub(crate) excluded: Vec<UniqueId>,
     pub(crate) trusts: Vec<message::Trust>,
+    pub(crate) counts_copied_ends: bool,
 }
 
 /// One request that a principal's policies allowed.
@@ -82,6 +83,7 @@ impl Record {
             issues: message.issues,
             excluded: ids(&message.excluded)?,
             trusts: message.trusts,
+            counts_copied_ends: message.counts_copied_ends,
         })
     }
 
@@ -97,6 +99,7 @@ impl Record {
             issues: self.issues,
             excluded: texts(&self.excluded),
             trusts: self.trusts,
+            counts_copied_ends: self.counts_copied_ends,
         };
         let record = UNPADDED.encode(message.encode_to_vec());
         fact_key(account, marker::shard(message.at_ms / SHARD_MS), Fact::Authorized(&record))

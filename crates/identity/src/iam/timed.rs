@@ -28,6 +28,7 @@ pub(crate) use self::{
         Link, has_ended, hides_permanent, is_grant, is_grant_write, may_be_lost, may_be_permanent,
     },
     list::show,
+    repeat::is_copied_end,
 };
 use super::{attachment::Edge, group::Membership};
 

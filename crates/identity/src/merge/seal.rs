@@ -88,6 +88,7 @@ fn record(
         issues: footprint.issues,
         excluded: footprint.excluded.iter().copied().collect(),
         trusts: std::mem::take(&mut footprint.trusts),
+        counts_copied_ends: identity.merges_by_name(),
     })
 }
 

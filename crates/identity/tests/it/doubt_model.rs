@@ -55,6 +55,8 @@ struct Tx {
     author: Option<Author>,
     is_missed_removal: bool,
     is_reencryption: bool,
+    /// True for an IAM call that adds a member or attaches a policy.
+    is_addition: bool,
     writes: BTreeMap<Key, Option<Value>>,
     facts: Vec<Key>,
     record: Option<AuthorizationRecord>,

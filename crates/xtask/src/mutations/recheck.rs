@@ -51,15 +51,15 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     Mutation {
         name: "recheck: the leader removes a copied end that is doubted",
         file: "crates/identity/src/iam/timed/commands.rs",
-        from: "&& !link.has_doubted_copy(identity)",
+        from: "&& !super::repeat::has_doubted_copy(identity, &link.key())",
         to: "",
         caught_by: HARMLESS,
     },
     Mutation {
         name: "recheck: a grant outlasts the removal of its permanent value",
         file: "crates/identity/src/merge/doubt/recheck.rs",
-        from: "when.and(&self.outlook.lost_grant(link))",
-        to: "When::NEVER.and(&self.outlook.lost_grant(link))",
+        from: "when.and(&lost)",
+        to: "When::NEVER.and(&lost)",
         caught_by: "-p identity --test it race::histories_that_once_widened",
     },
     Mutation {

@@ -52,7 +52,7 @@ pub fn ended(identity: &dyn Reader, now: Timestamp) -> impl Iterator<Item = Ende
 }
 
 fn is_due(identity: &dyn Reader, link: Link, now: Timestamp) -> bool {
-    link.has_ended(identity, now) && !link.has_doubted_copy(identity)
+    link.has_ended(identity, now) && !super::repeat::has_doubted_copy(identity, &link.key())
 }
 
 pub(crate) fn create(

@@ -5,6 +5,7 @@
 use model::{Timestamp, UniqueId, UniqueIdKind};
 use wire::{Message as _, v1};
 
+use super::repeat::{has_doubted_copy, is_copied_end};
 use crate::{
     Read, Reader,
     call::writes::Writes,
@@ -100,12 +101,17 @@ pub(crate) fn may_be_permanent(edge: &Read<v1::Tenure>) -> bool {
 /// Returns true if a slot holds a grant and a permanent value, and one removal may have taken both.
 ///
 /// A replacement leaves grants, but removes a permanent value that overwrote one. Ending a grant
-/// leaves a permanent value, but removes an addition that kept the grant's end.
+/// leaves a permanent value, but removes an addition that kept the grant's end. Such an addition
+/// may itself be permanent while that end is doubted.
 pub(crate) fn may_be_lost(identity: &dyn Reader, key: &[u8]) -> bool {
     let sides = identity.slot(key);
     let mut permanent = sides.iter().filter(|side| is_permanent(side)).peekable();
-    permanent.peek().is_some()
-        && sides.iter().any(|side| is_grant_write(key, side.value.as_deref()))
+    if permanent.peek().is_none() {
+        return sides.len() > 1
+            && has_doubted_copy(identity, key)
+            && sides.iter().any(|side| is_copied_end(key, side));
+    }
+    sides.iter().any(|side| is_grant_write(key, side.value.as_deref()))
         && (permanent.all(|side| identity.doubts().doubter(key, &side.dot).is_some())
             || identity.doubts().has_missed_removal(key))
 }

@@ -8,22 +8,26 @@
 use crdt::Sibling;
 use wire::transaction::Meta;
 
-use super::Link;
-use crate::Reader;
+use super::{Link, is_grant_write};
+use crate::{COMMANDS, Reader};
+
+/// Returns true for a side that has an end, although its call had no duration.
+pub(crate) fn is_copied_end(key: &[u8], side: &Sibling<Meta>) -> bool {
+    is_grant_write(key, side.value.as_deref())
+        && COMMANDS.iter().any(|row| row.adds_link && *row.name == *side.meta.call.action)
+}
+
+/// Returns true if a call copied an end that is doubted, and so may have been permanent.
+pub(super) fn has_doubted_copy(identity: &dyn Reader, key: &[u8]) -> bool {
+    let sides = identity.slot(key);
+    let is_doubted = |side: &Sibling<Meta>| identity.doubts().doubter(key, &side.dot).is_some();
+    sides.iter().filter(|side| side.value.is_some()).any(|side| {
+        let equal = || sides.iter().filter(|other| other.value == side.value);
+        equal().count() > 1 && equal().all(is_doubted)
+    })
+}
 
 impl Link {
-    /// Returns true if a call copied an end that is doubted, and so may have been permanent.
-    pub(super) fn has_doubted_copy(self, identity: &dyn Reader) -> bool {
-        let key = self.key();
-        let sides = identity.slot(&key);
-        let is_doubted =
-            |side: &Sibling<Meta>| identity.doubts().doubter(&key, &side.dot).is_some();
-        sides.iter().filter(|side| side.value.is_some()).any(|side| {
-            let equal = || sides.iter().filter(|other| other.value == side.value);
-            equal().count() > 1 && equal().all(is_doubted)
-        })
-    }
-
     /// Makes the removal of a copied end depend on the calls that wrote it.
     pub(super) fn rely_on_original(self, identity: &dyn Reader) {
         let key = self.key();

@@ -16,7 +16,10 @@ use super::{
     Doubts, Unsettled, name,
     when::{Cause, When},
 };
-use crate::{facts::marker::Marker, iam::group::is_permanent};
+use crate::{
+    facts::marker::Marker,
+    iam::{group::is_permanent, timed::is_copied_end},
+};
 
 /// A value, or its absence, and the condition on which a slot can have it.
 pub(super) type Possible<'a> = (Option<&'a Value>, When);
@@ -93,8 +96,9 @@ impl<'a> Outlook<'a> {
 
     /// Returns the condition on which [`may_be_lost`](crate::iam::timed::may_be_lost) can hold for
     /// a slot with a grant.
-    pub(super) fn lost_grant(&self, key: &[u8]) -> When {
-        let permanent = self.writes(key).filter(|(one, _)| is_permanent(one));
+    pub(super) fn lost_grant(&self, key: &[u8], counts_copies: bool) -> When {
+        let counts = |one| is_permanent(one) || counts_copies && is_copied_end(key, one);
+        let permanent = self.writes(key).filter(|(one, _)| counts(one));
         let doubted = permanent.map(|(one, when)| when.and(&self.doubted(key, one)));
         When::any(doubted).or(&self.missed_removal(key))
     }

@@ -464,7 +464,8 @@ impl<'a> Recheck<'a> {
             if !allows(value) {
                 fails = fails.or(&when);
             } else if is_grant_write(link, value.map(|it| &**it)) {
-                fails = fails.or(&when.and(&self.outlook.lost_grant(link)));
+                let lost = self.outlook.lost_grant(link, self.record.counts_copied_ends);
+                fails = fails.or(&when.and(&lost));
             }
         }
         Sway { denies: target.denies.and(&present), fails }

@@ -127,6 +127,10 @@ impl Tx {
             author: Some(own.meta.call.author.clone()),
             is_missed_removal: own.meta.call.action.ends_with(" (not found)"),
             is_reencryption: &*own.meta.call.action == "ReencryptSecrets",
+            is_addition: matches!(
+                &*own.meta.call.action,
+                "AddUserToGroup" | "AttachUserPolicy" | "AttachGroupPolicy" | "AttachRolePolicy"
+            ),
             facts: facts.into_keys().collect(),
             ..Self::default()
         };

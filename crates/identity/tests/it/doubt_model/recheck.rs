@@ -222,7 +222,9 @@ impl<'a> Outlook<'a> {
         // A credential must not outlast a grant that it would have needed.
         let may_end = !record.issues || record.pinned.contains(&link.to_bytes().into());
         let is_lost = |it: &Tx| {
-            it.writes[link].as_ref().is_some_and(|it| it.is_empty()) && self.doubts(it, link)
+            let may_be_permanent = it.is_addition && record.counts_copied_ends;
+            it.writes[link].as_ref().is_some_and(|it| it.is_empty() || may_be_permanent)
+                && self.doubts(it, link)
         };
         self.values(link).iter().all(|value| {
             decode(value).is_some_and(|v1::Tenure { ends_ms, .. }| {
