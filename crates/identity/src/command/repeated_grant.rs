@@ -50,3 +50,15 @@ pub(crate) fn check(
 pub(crate) fn without_grant(key: &Key, side: &Sibling<Meta>) -> Option<Value> {
     if is_copied_end(&key.to_bytes(), side) { Some(Vec::new().into()) } else { side.value.clone() }
 }
+
+#[cfg(test)]
+mod tests {
+    use crate::{COMMANDS, iam::timed::repeat::ADDITIONS};
+
+    #[test]
+    fn the_merge_knows_each_command_that_adds_a_link() {
+        let mut names = Vec::from_iter(COMMANDS.iter().filter(|it| it.adds_link).map(|it| it.name));
+        names.sort_unstable();
+        assert_eq!(names, ADDITIONS);
+    }
+}

@@ -9,12 +9,15 @@ use crdt::Sibling;
 use wire::transaction::Meta;
 
 use super::{Link, is_grant_write};
-use crate::{COMMANDS, Reader};
+use crate::Reader;
+
+/// The stored actions of the calls that add a link without a duration.
+pub(crate) const ADDITIONS: [&str; 4] =
+    ["AddUserToGroup", "AttachGroupPolicy", "AttachRolePolicy", "AttachUserPolicy"];
 
 /// Returns true for a side that has an end, although its call had no duration.
 pub(crate) fn is_copied_end(key: &[u8], side: &Sibling<Meta>) -> bool {
-    is_grant_write(key, side.value.as_deref())
-        && COMMANDS.iter().any(|row| row.adds_link && *row.name == *side.meta.call.action)
+    is_grant_write(key, side.value.as_deref()) && ADDITIONS.contains(&&*side.meta.call.action)
 }
 
 /// Returns true if a call copied an end that is doubted, and so may have been permanent.
