@@ -66,7 +66,10 @@ def test_a_denied_listing_is_named_in_both_styles_of_url(s3, rehearse, root):
     fails(rehearse(), "403 Forbidden (AccessDenied)")
 
 
-@pytest.mark.parametrize("refusal", [error(503, "SlowDown"), error(400, "RequestTimeout")])
+@pytest.mark.parametrize(
+    "refusal",
+    [error(503, "SlowDown"), error(400, "RequestTimeout"), error(400, "ThrottlingException")],
+)
 def test_a_restore_outlasts_seconds_of_passing_failures(s3, rehearse, refusal):
     began = []
 
@@ -210,6 +213,24 @@ def test_a_credential_process_runs_once_while_its_credentials_last(rehearse, tmp
     script.write_text(f"print({SECRET!r})")
     fails(done := rehearse(f"--archive-credentials-file={file}", env={}), "printed no JSON")
     assert SECRET not in done.stderr
+
+
+@pytest.mark.parametrize(
+    "refusal", [error(400, "Throttling"), error(400, "IDPCommunicationError"), error(429, "")]
+)
+def test_a_passing_failure_of_the_credentials_is_repeated(s3, with_token, refusal):
+    refusals = [refusal]
+    s3.issue_rule = lambda: refusals.pop() if refusals else None
+    succeeds(with_token(b"web-token"))
+    assert not refusals
+
+
+def test_valid_keys_outlast_a_failed_renewal(s3, with_token):
+    s3.lifetime_s = 290
+    s3.issue_rule = lambda: error(403, "AccessDenied") if s3.issued else None
+    # The library renews no keys that it got in the last tenth of a second.
+    s3.rule = lambda _: time.sleep(0.2 * (len(s3.requests) == 1))
+    succeeds(with_token(b"web-token"))
 
 
 def test_a_node_renews_its_role_and_asks_for_encryption(servers, s3):

@@ -51,6 +51,8 @@ class StrictS3:
     overwrite: Reply = field(default_factory=lambda: error(403, "RetentionPolicyNotMet"))
     # A test's own rule. Its reply replaces the usual one.
     rule: Callable[[Request], Reply | None] = lambda _: None
+    # The same for STS and a container's agent.
+    issue_rule: Callable[[], Reply | None] = lambda: None
     requests: list[Request] = field(default_factory=list)
     # The requests that got credentials.
     issued: list[Request] = field(default_factory=list)
@@ -58,6 +60,8 @@ class StrictS3:
     tokens: set[str] = field(default_factory=set)
 
     def answer(self, request: Request) -> Reply:
+        if request.path in ("/sts", "/sts/", "/container") and (reply := self.issue_rule()):
+            return reply
         if reply := self._issue(request):
             return reply
         self.requests.append(request)

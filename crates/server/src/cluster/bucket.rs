@@ -44,12 +44,28 @@ const BRIEF: Duration = Duration::from_secs(1);
 const LOCKED: [&str; 3] =
     ["ObjectLockedByBucketPolicy", "RetentionPolicyNotMet", "ObjectUnderActiveHold"];
 
+/// The codes of passing failures at S3 and STS, which can have the status 400.
+const PASSING: [&str; 9] = [
+    "IDPCommunicationError",
+    "RequestLimitExceeded",
+    "RequestThrottled",
+    "RequestTimeout",
+    "SlowDown",
+    "ThrottledException",
+    "Throttling",
+    "ThrottlingException",
+    "TooManyRequestsException",
+];
+
 /// The reason why a file was not delivered.
 #[derive(Debug, Error)]
 pub enum DeliveryError {
     /// The node has no usable credentials. The text names their source.
     #[error("{0}")]
     Credentials(String),
+    /// The service for credentials asks for a later attempt. The text names it.
+    #[error("{0}")]
+    CredentialsDelayed(String),
     /// The CA file is unusable. The text names its setting.
     #[error("{0}")]
     Certificates(String),
@@ -173,9 +189,12 @@ impl Bucket {
 
     /// AWS: `HeadObject`.
     pub(crate) async fn has(&self, key: &str) -> Result<bool, DeliveryError> {
-        match self.store(0).await?.head(&self.path(key)?).await.map_err(failure) {
-            // Only the reply to a download has an error code.
-            Err(DeliveryError::Refused(..)) => Ok(self.get(key).await?.is_some()),
+        let head = async { self.store(0).await?.head(&self.path(key)?).await.map_err(failure) };
+        match head.await {
+            // Only the reply to a download has an error code, and a download is repeated.
+            Err(DeliveryError::Refused(..) | DeliveryError::CredentialsDelayed(_)) => {
+                Ok(self.get(key).await?.is_some())
+            }
             found => found.map(|_| true),
         }
     }
@@ -274,11 +293,10 @@ impl DeliveryError {
         matches!(self, Self::Refused(..)) && !self.is_slow_down()
     }
 
-    /// Whether the server asks for a later attempt. `RequestTimeout` has the status 400.
+    /// Whether a server asks for a later attempt.
     fn is_slow_down(&self) -> bool {
-        let Self::Refused(status, _) = self else { return false };
-        matches!(status.as_u16(), 408 | 429 | 500 | 502..)
-            || matches!(self.code(), "RequestTimeout" | "SlowDown")
+        matches!(self, Self::CredentialsDelayed(_))
+            || matches!(self, Self::Refused(status, _) if asks_to_repeat(*status, self.code()))
     }
 
     fn is_passing(&self) -> bool {
@@ -290,6 +308,10 @@ impl From<reqwest::Error> for DeliveryError {
     fn from(error: reqwest::Error) -> Self {
         Self::Unreachable(https::root_cause(&error.without_url()).to_string())
     }
+}
+
+fn asks_to_repeat(status: StatusCode, code: &str) -> bool {
+    matches!(status.as_u16(), 408 | 429 | 500 | 502..) || PASSING.contains(&code)
 }
 
 /// Keeps only the transport's own words, because the library's text can quote a reply.

@@ -131,6 +131,7 @@ impl From<DeliveryError> for Error {
             DeliveryError::Disk(cause) => Self::Storage(cause.to_string()),
             error if error.code() == "AccessDenied" => Self::Denied(error.to_string()),
             DeliveryError::Credentials(_)
+            | DeliveryError::CredentialsDelayed(_)
             | DeliveryError::Certificates(_)
             | DeliveryError::Unreachable(_)
             | DeliveryError::Refused(..) => Self::Storage(error.to_string()),

@@ -20,7 +20,7 @@ use serde::Deserialize;
 use tokio::{sync::Mutex, task::spawn_blocking};
 
 use super::{
-    DeliveryError,
+    DeliveryError, asks_to_repeat,
     token::{NO_FILE, Token},
     transport::{Failure, Transport, is_local},
 };
@@ -28,6 +28,8 @@ use crate::{config::AuditDeliverySettings, crypto::kek::command, runtime::clock}
 
 /// A program's credentials are renewed this long before their end, or after this long without one.
 const RENEW_MS: u64 = 300_000;
+/// The pause after a failed renewal, while the last keys are valid.
+const RETRY_MS: u64 = 10_000;
 const PROCESS_WITHIN: Duration = Duration::from_secs(30);
 const NO_SOURCE: &str = "the profile `default` has no keys, `credential_process` or web identity";
 /// The addresses of the agents of ECS and of EKS Pod Identity, which have no TLS.
@@ -43,10 +45,30 @@ enum Source {
     /// Another program may renew the file's keys, so each request reads it.
     File(PathBuf),
     Environment(cli_common::Credentials),
-    /// A command line, and its last result with the time of its renewal.
-    Process(String, Mutex<Option<(cli_common::Credentials, Timestamp)>>),
+    /// A command line.
+    Process(String, Mutex<Option<Temporary>>),
     /// A service that the library asks.
-    Service(object_store::aws::AwsCredentialProvider),
+    Service(object_store::aws::AwsCredentialProvider, Mutex<Option<Temporary>>),
+}
+
+/// A source's last keys. They serve until their end while a renewal fails.
+struct Temporary {
+    keys: cli_common::Credentials,
+    renewal: Timestamp,
+    end: Timestamp,
+}
+
+/// The cause of a source's failure.
+struct Fault {
+    cause: String,
+    /// True if the source asks for a later attempt.
+    is_delay: bool,
+}
+
+impl From<String> for Fault {
+    fn from(cause: String) -> Self {
+        Self { cause, is_delay: false }
+    }
 }
 
 /// The inputs of the choice of a source.
@@ -107,7 +129,8 @@ impl Credentials {
             let mut in_headers =
                 keys.access_key_id.bytes().chain(token.iter().flat_map(|it| it.bytes()));
             if !in_headers.all(|byte| byte.is_ascii_graphic()) {
-                return Err("the key's id or token has a space or a control character".to_owned());
+                let cause = "the key's id or token has a space or a control character";
+                return Err(cause.to_owned().into());
             }
             Ok(AwsCredential {
                 key_id: keys.access_key_id.clone(),
@@ -115,44 +138,71 @@ impl Credentials {
                 token: token.clone(),
             })
         });
-        keys.map_err(|cause| {
-            DeliveryError::Credentials(format!("cannot use {}: {cause}", self.name))
+        keys.map_err(|Fault { cause, is_delay }| {
+            let text = format!("cannot use {}: {cause}", self.name);
+            match is_delay {
+                true => DeliveryError::CredentialsDelayed(text),
+                false => DeliveryError::Credentials(text),
+            }
         })
     }
 }
 
 impl Source {
-    async fn keys(&self) -> Result<cli_common::Credentials, String> {
+    async fn keys(&self) -> Result<cli_common::Credentials, Fault> {
         match self {
             Self::File(path) => {
                 cli_common::Credentials::parse_profile(read_later(path).await?.expose(), "default")?
-                    .ok_or_else(|| "the profile `default` has no keys".to_owned())
+                    .ok_or_else(|| "the profile `default` has no keys".to_owned().into())
             }
             Self::Environment(keys) => Ok(keys.clone()),
             Self::Process(line, last) => {
-                let mut last = last.lock().await;
-                if let Some((keys, _)) = last.as_ref().filter(|(_, due)| clock::wall() < *due) {
-                    return Ok(keys.clone());
-                }
                 let line = line.clone();
-                let printed = spawn_blocking(move || run(&line)).await;
-                Ok(last.insert(printed.map_err(|error| error.to_string())??).0.clone())
+                let printed = async {
+                    let printed = spawn_blocking(move || run(&line)).await;
+                    Ok(printed.map_err(|error| error.to_string())??)
+                };
+                renewed(last, printed).await
             }
-            Self::Service(provider) => match provider.get_credential().await {
-                Ok(keys) => {
-                    Ok(secrets(keys.key_id.clone(), keys.secret_key.clone(), keys.token.clone()))
-                }
-                Err(error) => Err(match Failure::inside(&error) {
-                    Some(Failure::Unreachable(cause)) => format!("no answer: {cause}"),
-                    Some(Failure::Token(cause)) => cause.clone(),
-                    Some(refusal @ Failure::Refused { .. }) => {
-                        format!("the service answered {refusal}")
-                    }
-                    None => "the reply has no credentials".to_owned(),
-                }),
-            },
+            Self::Service(provider, last) => renewed(last, ask(provider)).await,
         }
     }
+}
+
+/// Returns the last keys, after a renewal if one is due.
+async fn renewed(
+    last: &Mutex<Option<Temporary>>,
+    renewal: impl Future<Output = Result<Temporary, Fault>>,
+) -> Result<cli_common::Credentials, Fault> {
+    let mut last = last.lock().await;
+    if let Some(last) = last.as_ref().filter(|it| clock::wall() < it.renewal) {
+        return Ok(last.keys.clone());
+    }
+    match (renewal.await, last.as_mut().filter(|it| clock::wall() < it.end)) {
+        (Ok(new), _) => Ok(last.insert(new).keys.clone()),
+        (Err(Fault { cause, .. }), Some(valid)) => {
+            tracing::warn!(cause, "cannot renew the bucket's credentials; keeping the valid ones");
+            valid.renewal = valid.end.min(clock::wall().plus_ms(RETRY_MS));
+            Ok(valid.keys.clone())
+        }
+        (Err(fault), None) => Err(fault),
+    }
+}
+
+/// The library caches a service's keys, and hides their end. It renews them [`RENEW_MS`] early.
+async fn ask(provider: &object_store::aws::AwsCredentialProvider) -> Result<Temporary, Fault> {
+    let keys = provider.get_credential().await.map_err(|error| match Failure::inside(&error) {
+        Some(Failure::Unreachable(cause)) => format!("no answer: {cause}").into(),
+        Some(Failure::Token(cause)) => cause.clone().into(),
+        Some(refusal @ Failure::Refused { status, code, .. }) => Fault {
+            cause: format!("the service answered {refusal}"),
+            is_delay: asks_to_repeat(*status, code),
+        },
+        None => "the reply has no credentials".to_owned().into(),
+    })?;
+    let keys = secrets(keys.key_id.clone(), keys.secret_key.clone(), keys.token.clone());
+    let now = clock::wall();
+    Ok(Temporary { keys, renewal: now, end: now.plus_ms(RENEW_MS) })
 }
 
 impl Finder {
@@ -262,7 +312,7 @@ fn transport(client: reqwest::ClientBuilder) -> Result<Transport, String> {
 
 fn service(builder: AmazonS3Builder) -> Result<Source, String> {
     let store = builder.build().map_err(|error| error.to_string())?;
-    Ok(Source::Service(Arc::clone(store.credentials())))
+    Ok(Source::Service(Arc::clone(store.credentials()), Mutex::default()))
 }
 
 /// Refuses quotes or a comment in a value that goes to STS. A role's path may contain `#` or `;`.
@@ -289,8 +339,8 @@ fn check_url(name: &str, text: &str, trusted: &[&str]) -> Result<(), String> {
     }
 }
 
-/// Runs a `credential_process`. Also returns the time at which to run it again.
-fn run(line: &str) -> Result<(cli_common::Credentials, Timestamp), String> {
+/// Runs a `credential_process`.
+fn run(line: &str) -> Result<Temporary, String> {
     let words = shlex::split(line).ok_or("`credential_process` has an open quote")?;
     let output = command::output_of(words.iter().map(String::as_str), PROCESS_WITHIN);
     let output = output.map_err(|error| error.to_string())?;
@@ -308,7 +358,8 @@ fn run(line: &str) -> Result<(cli_common::Credentials, Timestamp), String> {
         None => 2 * RENEW_MS,
     };
     let keys = secrets(printed.access_key_id, printed.secret_access_key, printed.session_token);
-    Ok((keys, now.plus_ms(left_ms - RENEW_MS.min(left_ms / 2))))
+    let renewal = now.plus_ms(left_ms - RENEW_MS.min(left_ms / 2));
+    Ok(Temporary { keys, renewal, end: now.plus_ms(left_ms) })
 }
 
 fn secrets(id: String, secret: String, token: Option<String>) -> cli_common::Credentials {
