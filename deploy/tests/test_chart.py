@@ -328,6 +328,17 @@ def test_a_required_spread_demands_enough_zones_and_machines(options, writers, r
     assert min_domains(objects["Deployment/writ-replica"]) == replicas
 
 
+def test_the_spread_counts_no_tainted_machine_and_no_pod_that_a_rollout_ends():
+    objects = render(APART)
+    for name, keys in (
+        ("StatefulSet/writ-writer", None),
+        ("Deployment/writ-replica", ["pod-template-hash"]),
+    ):
+        rules = pod(objects[name])["topologySpreadConstraints"]
+        found = [(it.get("nodeTaintsPolicy"), it.get("matchLabelKeys")) for it in rules]
+        assert found == [("Honor", keys)] * 2
+
+
 # Later charts demand the zones themselves.
 @pytest.mark.parametrize("released", ["55342988", "5e397654", "74595422"], indirect=True)
 def test_an_upgrade_demands_no_zone_that_the_release_did_without(chart, released):

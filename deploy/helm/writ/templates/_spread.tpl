@@ -28,6 +28,12 @@
   # The skew counts only the domains that exist, so all pods could share the only one.
   minDomains: {{ int $min }}
   {{- end }}
+  # A machine whose taints keep the pods away would count as an empty domain.
+  nodeTaintsPolicy: Honor
+  {{- if eq $kind "Deployment" }}
+  # The pods that a rollout is about to end would count too.
+  matchLabelKeys: [pod-template-hash]
+  {{- end }}
   labelSelector:
     matchLabels:
       {{- include "writ.selector" $root | nindent 6 }}
