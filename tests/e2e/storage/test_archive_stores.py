@@ -46,6 +46,7 @@ def test_a_bucket_shows_the_past_and_tells_the_other_writers_of_a_rollback(serve
     archive_user(first, "ada")
     absent = join(first, "writer", *flags)
     absent.stop()
+    assert not (absent.data_dir / "newcomer").exists()
     first.kill()
     copy = shutil.copytree(first.data_dir, servers.directory / "copy")
     before = moment()

@@ -92,11 +92,13 @@ pub async fn settle(
     mut stop: Stop,
 ) -> Result<(), MembershipError> {
     if cluster.local.is_newcomer {
-        let settled = tokio::select! {
-            () = stop.stopped() => return Ok(()),
-            settled = cluster.core.until(|node| !node.is_newcomer()) => settled,
-        };
-        if settled.is_ok() {
+        let is_settled = |node: &node::Node| !node.is_newcomer();
+        tokio::select! {
+            () = stop.stopped() => {}
+            _settled_or_stopping = cluster.core.until(is_settled) => {}
+        }
+        // A node that stops right after it became ready must be able to restart without a peer.
+        if cluster.core.peek(is_settled).unwrap_or(false) {
             let forgotten =
                 tokio::task::spawn_blocking(move || data_dir::forget_newcomer(&data_dir));
             let forgotten = forgotten.await.map_err(MembershipError::Task)?;
