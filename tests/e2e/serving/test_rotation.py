@@ -1,5 +1,7 @@
 """Planned restarts and drains behind a load balancer, for clients that do not retry."""
 
+import contextlib
+import http.client
 import itertools
 import os
 import re
@@ -31,13 +33,11 @@ from support.shell_blocks import section
 CALLS_MIN = 2000
 
 
-def test_a_rolling_restart_behind_the_manuals_nginx_fails_no_call(servers):
-    site = Site(servers, 3)
-    port = site.replica.port + 3
+def manuals_nginx(servers, port, addresses):
     manual = section("docs/operate/network.md", "Run behind a proxy")
     (lines,) = re.findall(r"```nginx\n(.*?)```", manual, re.DOTALL)
-    for number, writer in enumerate(site.writers, 1):
-        lines = lines.replace(f"writ-{number}:7400", writer.aws)
+    for number, address in enumerate(addresses, 1):
+        lines = lines.replace(f"writ-{number}:7400", address)
     paths = "".join(
         f"{name}_temp_path tmp;" for name in ("client_body", "proxy", "fastcgi", "uwsgi", "scgi")
     )
@@ -47,6 +47,33 @@ def test_a_rolling_restart_behind_the_manuals_nginx_fails_no_call(servers):
     (servers.directory / "nginx.conf").write_text(
         f"daemon off; pid nginx.pid; events {{}} http {{ access_log off; {paths}\n{lines} }}"
     )
+    return programs.running(programs.nginx(servers.directory), servers.directory, port)
+
+
+def test_the_manuals_nginx_passes_over_a_machine_that_drops_all_packets(servers):
+    node = servers.writer("--init").start().ready().create_account()
+    port = node.port + 3
+
+    def status_for(client):
+        """nginx chooses the first writer by the client's address."""
+        connection = http.client.HTTPConnection("127.0.0.1", port, 20, (f"127.0.0.{client}", 0))
+        with contextlib.closing(connection):
+            connection.request("POST", "/v1/check", b"{}")
+            return connection.getresponse().status
+
+    # The kernel drops each attempt to connect while a socket's backlog is full.
+    with (
+        socket.create_server(("127.0.0.1", 0), backlog=0) as silent,
+        socket.create_connection(silent.getsockname()),
+    ):
+        dead = "{}:{}".format(*silent.getsockname())
+        with manuals_nginx(servers, port, [dead, node.aws, dead]), ThreadPoolExecutor(16) as pool:
+            assert set(pool.map(status_for, range(1, 17))) == {401}
+
+
+def test_a_rolling_restart_behind_the_manuals_nginx_fails_no_call(servers):
+    site = Site(servers, 3)
+    port = site.replica.port + 3
     outcomes, names, ended = [], itertools.count(), threading.Event()
     iam = servers.client(f"http://127.0.0.1:{port}/")
     strict = servers.client(f"http://127.0.0.1:{port}/~strict/")
@@ -70,8 +97,8 @@ def test_a_rolling_restart_behind_the_manuals_nginx_fails_no_call(servers):
     def plain():
         return Counter(it for it in list(outcomes) if it[0] != "strict")
 
-    nginx = programs.nginx(servers.directory)
-    with programs.running(nginx, servers.directory, port), ThreadPoolExecutor() as pool:
+    addresses = [writer.aws for writer in site.writers]
+    with manuals_nginx(servers, port, addresses), ThreadPoolExecutor() as pool:
         clients = [pool.submit(repeat, *it) for it in calls.items()]
         try:
             for done, writer in enumerate([*site.writers, None], 1):
@@ -159,6 +186,15 @@ def test_sighup_reloads_the_log_filter_and_survives_a_wrong_file(servers):
         eventually(lambda n=count: node.log.read_text().count("previous settings") == n, 30, wrong)
     node.iam().list_users()
     node.logs("DEBUG")
+
+
+def test_a_file_that_would_stop_the_next_start_sets_the_metric(servers):
+    file = servers.directory / "writ.toml"
+    file.write_text('[log]\nfilter = "info"')
+    node = servers.writer("--init", "--config", file).start().ready()
+    for text, value in ("[health]\nstall_ms = 5", 1), ("[health]", 0):
+        file.write_text(text)
+        eventually(lambda v=value: metric_at(node.ops, "writ_config_reload_failing") == v, 20, text)
 
 
 def test_the_nodes_of_writ_dev_end_with_their_terminal(tmp_path):

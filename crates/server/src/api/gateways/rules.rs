@@ -143,5 +143,8 @@ fn read(path: &Path, overrides: Overrides) -> Result<GatewaySettings, String> {
         return Err(format!("`{}` is empty", path.display()));
     }
     let config = Config::effective(Flags { overrides, ..Flags::default() }, text.expose());
-    config.map(|config| config.gateways).map_err(|error| error.to_string())
+    config
+        .and_then(Config::checked)
+        .map(|config| config.gateways)
+        .map_err(|error| error.to_string())
 }
