@@ -49,6 +49,13 @@ pub enum Input {
         /// Never used before for this peer.
         session: u64,
     },
+    /// A part of a stream's next frame has arrived.
+    PeerBytes {
+        /// The sender.
+        peer: NodeId,
+        /// The stream.
+        session: u64,
+    },
     /// A stream is gone.
     PeerDown {
         /// Whose.

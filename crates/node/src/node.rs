@@ -184,6 +184,9 @@ impl Node {
             }
             Input::Persisted { lsn } => self.replication.persisted(now_ms, lsn),
             Input::PeerUp { peer, session } => self.replication.peer_up(now_ms, peer, session),
+            Input::PeerBytes { peer, session } => {
+                self.replication.peer_bytes(now_ms, peer, session)
+            }
             Input::PeerDown { peer, session } => self.peer_down(now_ms, peer, session),
             Input::LogRead { peer, session, items } => {
                 self.replication.log_read(now_ms, peer, session, items)
@@ -218,10 +221,7 @@ impl Node {
                 joined = persist;
                 effects
             }
-            Input::Freeze => {
-                self.freeze();
-                Vec::new()
-            }
+            Input::Freeze => return self.freeze(),
             Input::Copied { upto } => {
                 self.identity.copied(&upto);
                 Vec::new()

@@ -115,13 +115,14 @@ impl Node {
         out
     }
 
-    pub(crate) fn freeze(&mut self) {
+    pub(crate) fn freeze(&mut self) -> Vec<Effect> {
         self.identity.freeze();
         let summary = self.identity.state().summary();
         let doubts = Arc::new(self.identity.keep());
         let control = Arc::new(self.control.clone());
         self.frozen = Some(Frozen { lsn: self.applied_lsn(), summary, doubts, control });
         self.freezes += 1;
+        Vec::new()
     }
 
     pub(crate) fn thaw(&mut self) {

@@ -68,10 +68,14 @@ impl<P> Replication<P> {
         reach
     }
 
-    /// Returns true if this node is far behind a writer, and keeps all that still comes from it.
+    /// Returns true if a writer's large frame is arriving. Or if this node is far behind it, and
+    /// keeps all that still comes from it.
     fn sends_backlog(&self, writer: NodeId) -> bool {
         let Some(link) = self.links.get(&writer) else { return false };
         let is_recent = |at_ms: u64| self.now_ms.saturating_sub(at_ms) < BACKLOG_MS;
+        if self.streams.get(&writer).and_then(|stream| stream.bytes_ms).is_some_and(is_recent) {
+            return true;
+        }
         self.is_open(writer)
             && self.level_ms(writer).or(link.talks_since_ms).is_some_and(|at_ms| !is_recent(at_ms))
             && link.data_ms.is_some_and(is_recent)

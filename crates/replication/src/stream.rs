@@ -27,6 +27,8 @@ const BATCH_MS_MAX: u64 = 900;
 pub(crate) struct Stream {
     pub(crate) session: u64,
     pub(crate) heard_ms: u64,
+    /// The time of the last bytes of a frame that is still arriving.
+    pub(crate) bytes_ms: Option<u64>,
     /// The epoch of the peer's roster, once it has said `Hello`.
     pub(crate) epoch: Option<u64>,
     /// What was last excluded, once there was a `Subscribe`.
@@ -87,6 +89,7 @@ impl Stream {
     /// Records a frame's arrival. Returns true for the second slow, full batch in a row.
     fn hear<P>(&mut self, now_ms: u64, frame: &Frame<crate::Item<P>>) -> bool {
         let took_ms = now_ms.saturating_sub(std::mem::replace(&mut self.heard_ms, now_ms));
+        self.bytes_ms = None;
         let Frame::Batch(items) = frame else { return false };
         let bytes = || items.iter().skip(1).map(|item| item.bytes.len()).sum::<usize>();
         let is_slow = took_ms > BATCH_MS_MAX && bytes() >= BATCH_BYTES_MAX / 4;
@@ -155,6 +158,7 @@ impl<P> Replication<P> {
         let mut stream = Stream {
             session,
             heard_ms: now_ms,
+            bytes_ms: None,
             epoch: None,
             exclude: None,
             generation: 0,
@@ -194,6 +198,14 @@ impl<P> Replication<P> {
             self.forget(peer);
             self.resubscribe_where_changed();
             self.check_waits();
+        }
+        self.take()
+    }
+
+    /// Takes a part of a frame as a sign of life.
+    pub fn peer_bytes(&mut self, now_ms: u64, peer: NodeId, session: u64) -> Vec<Effect<P>> {
+        if let Some(stream) = self.streams.get_mut(&peer).filter(|it| it.session == session) {
+            stream.bytes_ms = Some(now_ms);
         }
         self.take()
     }
@@ -360,10 +372,9 @@ impl<P> Replication<P> {
     }
 
     pub(crate) fn close_silent_streams(&mut self) {
-        let silent = self
-            .streams
-            .iter()
-            .filter(|(_, stream)| self.now_ms.saturating_sub(stream.heard_ms) >= SILENCE_MS_MAX);
+        let silent = self.streams.iter().filter(|(_, stream)| {
+            self.now_ms.saturating_sub(stream.bytes_ms.unwrap_or(stream.heard_ms)) >= SILENCE_MS_MAX
+        });
         for peer in silent.map(|(peer, _)| *peer).collect::<Vec<_>>() {
             self.close(peer, "the peer was silent for too long");
         }

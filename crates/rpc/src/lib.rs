@@ -11,6 +11,7 @@
 //!
 //! **Must not know:** the meaning of calls, authorization, cluster membership.
 
+pub mod arrivals;
 pub mod bodies;
 pub mod client;
 pub mod codec;

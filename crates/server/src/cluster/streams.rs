@@ -10,7 +10,8 @@
 
 use std::{
     collections::BTreeMap,
-    pin::Pin,
+    future::poll_fn,
+    pin::{Pin, pin},
     sync::{Arc, Mutex, PoisonError},
     task::{Context, Poll},
     time::Duration,
@@ -21,13 +22,14 @@ use crdt::NodeId;
 use node::{Input, Node, NodeState, Role};
 use rpc::{
     MESSAGE_BYTES_MAX,
+    arrivals::Arrivals,
     client::Dialer,
     peer::fingerprint,
     v1::{replication_client::ReplicationClient, replication_server::Replication},
 };
 use tokio::{sync::mpsc, task::JoinSet, time::Instant};
 use tokio_stream::{Stream, StreamExt as _, wrappers::ReceiverStream};
-use tonic::{Request, Response, Status, Streaming};
+use tonic::{Request, Response, Status, Streaming, body::Body};
 use wire::v1::Frame;
 
 use crate::{
@@ -46,6 +48,9 @@ const PAUSES: ExponentialBuilder = ExponentialBuilder::new()
 const GOOD_AFTER: Duration = Duration::from_secs(10);
 /// Who cannot be reached for so long is warned of: a restart takes less.
 const WARN_AFTER: Duration = Duration::from_secs(5);
+/// The least time between two signs of life from a frame that is still arriving.
+const BYTES_EVERY: Duration = Duration::from_millis(50);
+const STREAM_PATH: &str = "/writ.v1.Replication/Stream";
 
 /// Keeps one dialer for each node that this one has to dial, until told to stop.
 pub async fn dial_all(cluster: Arc<Cluster>, mut stop: Stop) {
@@ -195,7 +200,10 @@ async fn stream_to(
 ) -> Result<(), StreamError> {
     let unreached = |error: String| StreamError::Unreached(error);
     let channel = dialer.connect().await.map_err(|error| unreached(error.to_string()))?;
-    let mut client = ReplicationClient::new(channel.clone())
+    let arrivals = Arrivals::default();
+    let watcher = arrivals.clone();
+    let watch = move |reply: http::Response<Body>| reply.map(|body| watcher.watch(body));
+    let mut client = ReplicationClient::new(tower::util::MapResponse::new(channel.clone(), watch))
         .max_decoding_message_size(MESSAGE_BYTES_MAX)
         .max_encoding_message_size(MESSAGE_BYTES_MAX);
     // The node is told of the stream only once the other side has taken it; until then nothing is
@@ -220,7 +228,7 @@ async fn stream_to(
             Err(StreamError::Broken(text(&ended)))
         }
         () = outbound => Ok(()),
-        result = pump(cluster, peer, session, inbound.into_inner()) => result,
+        result = pump(cluster, peer, session, (inbound.into_inner(), arrivals)) => result,
     }
 }
 
@@ -233,14 +241,40 @@ async fn pump(
     cluster: &Arc<Cluster>,
     peer: NodeId,
     session: u64,
-    mut inbound: Streaming<Frame>,
+    (mut inbound, arrivals): (Streaming<Frame>, Arrivals),
 ) -> Result<(), StreamError> {
     let mut queue = cluster.core.gate().get().map(|gate| gate.queue(peer));
-    while let Some(frame) = next_frame(&mut inbound, queue.as_mut()).await {
-        let frame = frame.map_err(|status| StreamError::Broken(text(&status)))?.into();
-        cluster.core.input(Input::PeerFrame { peer, session, frame }).await?;
+    let mut told_at = Instant::now();
+    loop {
+        let arrived = {
+            let mut next = pin!(next_frame(&mut inbound, queue.as_mut()));
+            let arrived = poll_fn(|context| match (next.as_mut().poll(context), arrivals.take()) {
+                (Poll::Pending, true) if told_at.elapsed() >= BYTES_EVERY => Poll::Ready(None),
+                (frame, _) => frame.map(Some),
+            });
+            arrived.await
+        };
+        let input = match arrived {
+            None => Input::PeerBytes { peer, session },
+            Some(None) => return Ok(()),
+            Some(Some(frame)) => {
+                let frame = frame.map_err(|status| StreamError::Broken(text(&status)))?.into();
+                Input::PeerFrame { peer, session, frame }
+            }
+        };
+        told_at = Instant::now();
+        cluster.core.input(input).await?;
     }
-    Ok(())
+}
+
+/// Lets the service notice the bytes of a stream's unfinished frames.
+pub(crate) fn watch_arrivals(mut request: http::Request<Body>) -> http::Request<Body> {
+    if request.uri().path() != STREAM_PATH {
+        return request;
+    }
+    let arrivals = Arrivals::default();
+    request.extensions_mut().insert(arrivals.clone());
+    request.map(|body| arrivals.watch(body))
 }
 
 async fn next_frame(
@@ -338,10 +372,11 @@ impl Replication for Streams {
         let (session, frames) = self.cluster.core.peer_up(peer).await.map_err(stopping)?;
         tracing::info!(peer = peer.0, "a stream was opened");
         let (cluster, mut stop) = (Arc::clone(&self.cluster), self.stop.clone());
+        let arrivals = request.extensions().get::<Arrivals>().cloned().unwrap_or_default();
         self.spawn(async move {
             let result = tokio::select! {
                 () = stop.stopped() => Ok(()),
-                result = pump(&cluster, peer, session, request.into_inner()) => result,
+                result = pump(&cluster, peer, session, (request.into_inner(), arrivals)) => result,
             };
             match result {
                 Ok(()) => tracing::info!(peer = peer.0, "the stream ended"),

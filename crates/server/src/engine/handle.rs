@@ -423,6 +423,7 @@ impl Core {
             | Input::RootKey { .. }
             | Input::Persisted { .. }
             | Input::PeerUp { .. }
+            | Input::PeerBytes { .. }
             | Input::PeerDown { .. }
             | Input::LogRead { .. }
             | Input::Control { .. }

@@ -106,6 +106,7 @@ pub(crate) async fn serve(
     let certificates = super::certificates::Service { guard: own(), kek: kek.clone() };
     let core = cluster.core.clone();
     let router = rpc::tls::transport()
+        .layer(tower::util::MapRequestLayer::new(crate::cluster::streams::watch_arrivals))
         .layer(crate::observability::traces::grpc_layer())
         .layer(InterceptorLayer::new(move |call| super::forwarded::find_client(&trusted, call)))
         .layer(tower::layer::layer_fn(move |inner| UnlessStalled { core: core.clone(), inner }))
