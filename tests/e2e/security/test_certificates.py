@@ -1,6 +1,5 @@
 """Node certificates renew themselves, also after they have expired, and outlast a CA rotation."""
 
-import datetime
 import json
 import ssl
 from pathlib import Path
@@ -11,7 +10,7 @@ from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 from support import programs
-from support.certificates import assert_clients_accept, call, saved, served
+from support.certificates import assert_clients_accept, call, has_expired, saved, served
 from support.cluster import dev_cluster, eventually
 
 
@@ -137,11 +136,6 @@ def ca_of(node):
 
 def status(node):
     return json.loads(node.writ("keys", "status", "-o", "json"))["ca"]
-
-
-def has_expired(certificate):
-    now = datetime.datetime.now(datetime.UTC)
-    return certificate.not_valid_after_utc < now - datetime.timedelta(seconds=1)
 
 
 def names(certificate):

@@ -1,5 +1,6 @@
 """Inspects node certificates with TLS libraries other than the server's."""
 
+import datetime
 import socket
 import ssl
 from pathlib import Path
@@ -35,3 +36,8 @@ def call(address: str, ca: str, method: str, message: bytes = b"", identity: tup
 def assert_clients_accept(address: str, ca: str, identity: tuple = ()) -> None:
     served(address, ca)
     call(address, ca, "/grpc.health.v1.Health/Check", identity=identity)
+
+
+def has_expired(certificate: x509.Certificate) -> bool:
+    now = datetime.datetime.now(datetime.UTC)
+    return certificate.not_valid_after_utc < now - datetime.timedelta(seconds=1)

@@ -9,9 +9,10 @@ use std::{
     time::Duration,
 };
 
+use crdt::NodeId;
 use node::{Input, Node, NodeState, Role, RosterEntry};
 use rpc::{
-    client::{Target, Trust, connect},
+    client::{ServerName, Target, Trust, connect},
     node_tls::{Credentials, certificates},
     tls::{Identity, node_name},
     v1::renewal_client::RenewalClient,
@@ -63,6 +64,7 @@ pub(crate) struct Renewer {
     cluster: Arc<Cluster>,
     kek: Option<Arc<Keks>>,
     discovery: Option<Arc<Discovery>>,
+    seeds: Vec<String>,
     /// The host names that this node requests.
     names: BTreeSet<HostName>,
     /// The certificate with which a replica started, if its AWS listener serves it. The replica
@@ -91,7 +93,8 @@ impl Renewer {
         let chain_at_start = (is_served && config.node.role == config::Role::Replica)
             .then(|| cluster.tls().current().identity.chain_pem.clone());
         let (names, parsed) = (config.host_names(), Mutex::default());
-        let this = Self { cluster: cluster.clone(), kek, discovery, names, chain_at_start, parsed };
+        let (cluster, seeds) = (cluster.clone(), config.bootstrap.seeds.clone());
+        let this = Self { cluster, kek, discovery, seeds, names, chain_at_start, parsed };
         this.follow_control_state();
         if this.is_due() {
             let _retried_by_run = this.renew_locally();
@@ -172,7 +175,9 @@ impl Renewer {
         if self.renew_locally().is_ok() {
             return Ok(());
         }
-        self.ask(self.writers(), |_| true).await
+        let known = self.targets(self.writers());
+        let Err(error) = self.ask(known, |_| true).await else { return Ok(()) };
+        self.ask(self.successors(), |_| true).await.map_err(|_| error)
     }
 
     fn renew_locally(&self) -> Result<(), Error> {
@@ -185,6 +190,7 @@ impl Renewer {
     async fn probe(&self) {
         let Cluster { core, control, .. } = &*self.cluster;
         let mut writers = self.writers();
+        let known = writers.len();
         if !control.is_stalled() {
             let members =
                 core.peek(|node: &Node| node.writers_status(core.now())).unwrap_or_default();
@@ -196,21 +202,42 @@ impl Renewer {
         let is_locked_out = |reply: &v1::RenewReply| {
             !lineage(reply).trusted().any(|ca| is_issued_by(&own.identity.chain_pem, ca))
         };
-        let _usually_no_news = self.ask(writers, is_locked_out).await;
+        let is_alone = writers.len() == known;
+        if self.ask(self.targets(writers), is_locked_out).await.is_err() && is_alone {
+            let _usually_no_news = self.ask(self.successors(), is_locked_out).await;
+        }
+    }
+
+    fn targets(&self, writers: Vec<RosterEntry>) -> Vec<(NodeId, Target)> {
+        let target = |it: RosterEntry| (it.node, self.cluster.target(it.node, it.grpc_address));
+        writers.into_iter().map(target).collect()
+    }
+
+    /// Returns the places of the writers that may have replaced all known ones: their addresses,
+    /// and the seeds. A reply from there counts as that of the first known writer.
+    fn successors(&self) -> Vec<(NodeId, Target)> {
+        let writers = self.writers();
+        let Some(first) = writers.first().map(|entry| entry.node) else { return Vec::new() };
+        let seeds = self.seeds.iter().map(|seed| seed.trim().to_owned());
+        let addresses =
+            BTreeSet::from_iter(writers.into_iter().map(|it| it.grpc_address).chain(seeds));
+        let target = |address| {
+            (first, Target { name: ServerName::AnyWriter, ..self.cluster.target(first, address) })
+        };
+        addresses.into_iter().map(target).collect()
     }
 
     /// Asks the writers at once, and installs the first usable certificate that `is_wanted`.
     async fn ask(
         &self,
-        writers: Vec<RosterEntry>,
+        writers: Vec<(NodeId, Target)>,
         is_wanted: impl Fn(&v1::RenewReply) -> bool,
     ) -> Result<(), Error> {
         let (mut calls, mut failures) = (JoinSet::new(), Vec::new());
-        for RosterEntry { node, grpc_address, .. } in writers {
+        for (node, target) in writers {
             // The writer would refuse an expired client certificate, so this node shows none.
             let trust = Trust::Member(self.cluster.tls().anonymous());
-            let target =
-                Target { trust, identity: None, ..self.cluster.target(node, grpc_address) };
+            let target = Target { trust, identity: None, ..target };
             let request = v1::RenewRequest {
                 certificate_request: self.request()?,
                 node: self.cluster.local.node,
