@@ -5,7 +5,7 @@
 #   An archive on a claim   Replace the file's path with --archive=/backups.
 #   A backup file           Replace BACKUP_FILE.
 #
-# If no pod of the old cluster runs anywhere, add --old-nodes-stopped. Otherwise waits name the old nodes
+# If no pod of the old cluster runs anywhere, add --old-nodes-stopped. Otherwise waits for all nodes fail
 # until you run `writ node confirm-old-stopped`.
 # With archive.caKey, add --archive-ca-file=/etc/archive/KEY.
 apiVersion: v1

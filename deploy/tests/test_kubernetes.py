@@ -228,7 +228,7 @@ def test_a_writer_that_loses_its_volume_joins_as_a_new_member(load):
     assert after["cluster_id"] == before["cluster_id"]
     assert len(ids(after) - ids(before)) == 1
     (old,) = ids(before) - ids(after)
-    assert f"may still serve: node {old}" in sh("writ wait 2>&1")
+    assert f"may still serve: node {old}" in sh("! writ wait --timeout 1s 2>&1")
     sh(f"writ node remove {old} --stopped")
     assert "may still serve" not in sh("writ wait 2>&1")
     assert_nothing_lost(load)

@@ -100,7 +100,7 @@ export class Client {
     return plan;
   }
 
-  /** Waits for the token's writes to propagate. Test `propagated` and `may_still_serve`. */
+  /** Waits for the token's writes to propagate. Test `propagated`. */
   async wait({ timeout_ms = 10_000, ...request }: WaitRequest): Promise<WaitOutcome> {
     if (!request.consistency_token) throw new TypeError("a wait needs a consistency token");
     const { shareMs, timeoutMs } = this.#nodes;

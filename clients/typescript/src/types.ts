@@ -186,14 +186,13 @@ export interface NodeLag {
 }
 
 export interface WaitOutcome {
-  /** A revocation holds everywhere only if `may_still_serve` is empty too. */
   propagated: boolean;
   result: "propagated" | "timed_out" | "unsatisfiable";
   reason: string;
   missing: NodeLag[];
   /** The nodes that answer nothing until they have the writes. */
   fenced: NodeLag[];
-  /** The removed writers and replicas that may still answer. The wait does not cover them. */
+  /** The missing nodes that were removed, and whose stop an operator must confirm. */
   may_still_serve?: NodeLag[];
   not_in_effect: { state: "superseded" | "contested"; field: string; by: string[] }[] | null;
 }

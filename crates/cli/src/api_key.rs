@@ -20,7 +20,7 @@ use crate::{
 };
 
 /// How long `create` and `revoke` wait for the change to reach the other nodes.
-const PROPAGATE_WITHIN: Duration = Duration::from_secs(5);
+const PROPAGATE_WITHIN: Duration = Duration::from_secs(10);
 
 /// `writ api-key`.
 #[derive(Clone, Debug, Subcommand)]
@@ -123,7 +123,7 @@ pub(crate) async fn propagate(
     report_wait(result, &token, output)
 }
 
-/// Waits for every node, and prints only the removed nodes that may still serve.
+/// Waits for every node. It prints only the removed nodes that made it fail.
 pub(crate) async fn wait_for_all(
     token: &str,
     common: Common,
@@ -141,11 +141,9 @@ pub(crate) async fn wait_for_all(
     let mut printed = Vec::new();
     let mut quiet = Output { out: &mut printed, progress: &mut std::io::sink() };
     let exit = wait::run(arguments, environment, &mut quiet).await?;
-    if exit == Exit::Ok {
-        let printed = String::from_utf8_lossy(&printed);
-        let warnings = printed.split_inclusive('\n').filter(|it| it.starts_with(wait::SERVING));
-        output.progress(&warnings.collect::<String>())?;
-    }
+    let printed = String::from_utf8_lossy(&printed);
+    let removed = printed.split_inclusive('\n').filter(|it| it.starts_with(wait::SERVING));
+    output.progress(&removed.collect::<String>())?;
     Ok(exit)
 }
 

@@ -170,8 +170,8 @@ impl Report {
         if outcome.has_archive {
             self.json["archived"] = wait_for_archive(connection, &message, output).await?.into();
         }
-        let has_members = outcome.result() == WaitResult::Propagated;
-        let is_everywhere = has_members && outcome.may_still_serve.is_empty();
+        let is_everywhere =
+            outcome.result() == WaitResult::Propagated && outcome.may_still_serve.is_empty();
         self.text +=
             if is_everywhere { " on every node\n" } else { ", but not yet on every node\n" };
         let missing = outcome.missing.iter().map(|it| format!("node {}: {}", it.node, it.why));
@@ -196,9 +196,7 @@ impl Report {
         if options.output == Format::Json && !outcome.reason.is_empty() {
             output.progress(&format!("{}\n", outcome.reason))?;
         }
-        if !has_members {
-            output.progress(&format!("the change is saved: run `writ wait --token {token}`\n"))?;
-        }
+        output.progress(&format!("the change is saved: run `writ wait --token {token}`\n"))?;
         for v1::NodeWait { node, .. } in &outcome.may_still_serve {
             output.progress(&format!(
                 "stop node {node}, and run `writ node remove {node} --stopped`\n"

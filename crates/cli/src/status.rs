@@ -283,6 +283,7 @@ fn json(reply: &GetStatusReply, stale: &[Stale]) -> Value {
         "control_plane_stalled": control_plane_stalled,
         "nodes": nodes.iter().map(node_json).collect::<Vec<_>>(),
         "lagging": reply.lagging,
+        "may_still_serve": reply.may_still_serve.iter().map(|it| it.node).collect::<Vec<_>>(),
         "stale": stale.iter().map(stale_json).collect::<Vec<_>>(),
     })
 }
@@ -375,6 +376,6 @@ mod tests {
     #[test]
     fn the_json_has_every_field() {
         let value = json(&GetStatusReply { nodes: reply().nodes.split_off(1), ..reply() }, &[]);
-        expect![[r#"{"cluster_id":"c","control_plane_stalled":false,"lagging":[],"leader":2,"node":1,"nodes":[{"age_ms":null,"aws_address":"","connected":true,"digest":"different","durable":{},"epoch":0,"feature_level":2,"grpc_address":"h:2","heard_ms":12,"lag":3,"node":2,"region":"eu","role":"writer","state":"active","visible":{"1":40}},{"age_ms":null,"aws_address":"","connected":false,"digest":"unknown","durable":{},"epoch":0,"feature_level":1,"grpc_address":"h:3","heard_ms":12,"lag":3,"node":3,"region":"eu","role":"replica","state":"active","visible":{"1":40}}],"stale":[],"term":5}"#]].assert_eq(&value.to_string());
+        expect![[r#"{"cluster_id":"c","control_plane_stalled":false,"lagging":[],"leader":2,"may_still_serve":[],"node":1,"nodes":[{"age_ms":null,"aws_address":"","connected":true,"digest":"different","durable":{},"epoch":0,"feature_level":2,"grpc_address":"h:2","heard_ms":12,"lag":3,"node":2,"region":"eu","role":"writer","state":"active","visible":{"1":40}},{"age_ms":null,"aws_address":"","connected":false,"digest":"unknown","durable":{},"epoch":0,"feature_level":1,"grpc_address":"h:3","heard_ms":12,"lag":3,"node":3,"region":"eu","role":"replica","state":"active","visible":{"1":40}}],"stale":[],"term":5}"#]].assert_eq(&value.to_string());
     }
 }

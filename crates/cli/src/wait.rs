@@ -320,7 +320,7 @@ fn node_text(node: &NodeWait) -> String {
     format!("node {}: {}", node.node, node.why)
 }
 
-/// Returns a line for each node that may lack the writes after a successful wait.
+/// Returns a line for each fenced node, and for each removed one that may still serve.
 fn uncovered_lines(outcome: &WaitOutcome) -> impl Iterator<Item = (u32, String)> {
     let kinds = [("fenced", &outcome.fenced), (SERVING, &outcome.may_still_serve)];
     kinds.into_iter().flat_map(|(kind, nodes)| {

@@ -50,6 +50,7 @@ pub(crate) fn renewals(control: &ControlState, me: NodeId) -> Renewals {
     renewals.enforces_majority = control.lease(me).enforced_majority;
     let writers = control.departing().filter(|entry| entry.role == Role::Writer);
     renewals.departing_writers = writers.map(|entry| (entry.node, entry.epoch)).collect();
+    renewals.unleased_departing = control.may_still_serve().map(|entry| entry.node).collect();
     for entry in control.present().chain(control.departing()) {
         let terms = control.lease(entry.node);
         renewals.by_majority.extend(terms.promised_majority.then_some(entry.node));

@@ -9,7 +9,7 @@
 //!
 //! **Must not know:** how the cluster agrees on the terms of a lease.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use crdt::{VersionVector, dominates};
 
@@ -17,6 +17,8 @@ use crate::{Member, MemberState, NodeId, Replication, Scope, Stage, WaitRequest}
 
 /// A wait adds one part in this many to a lease, for clocks that run at different rates.
 const DRIFT_PARTS: u64 = 50;
+/// The states that a node times in the span of one lease. It keeps those of two leases.
+const STATES_PER_LEASE: usize = 16;
 
 /// The serving leases that belong to a roster.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -50,6 +52,8 @@ pub struct Renewals {
     pub enforces_majority: bool,
     /// The replicas that serve their last state instead of holding a lease.
     pub static_replicas: BTreeSet<NodeId>,
+    /// The removed nodes that no lease stops, and that are not known to have stopped.
+    pub unleased_departing: BTreeSet<NodeId>,
 }
 
 /// The monotonic times since which the active writers have a wait's token.
@@ -57,6 +61,21 @@ pub struct Renewals {
 pub(crate) struct Fencing {
     all_ms: Option<u64>,
     majority_ms: Option<u64>,
+}
+
+/// Timers for this node's recent states, the oldest first. Each runs as that of a wait would, so a
+/// wait for an earlier state need not outlast the same leases again.
+#[derive(Debug, Default)]
+pub(crate) struct TimedStates {
+    states: VecDeque<(VersionVector, Fencing)>,
+    next_ms: u64,
+}
+
+impl TimedStates {
+    /// Returns the timers of the oldest state that has a token's writes.
+    fn covering(&self, token: &VersionVector) -> Option<Fencing> {
+        self.states.iter().find(|(state, _)| dominates(state, token)).map(|(_, fencing)| *fencing)
+    }
 }
 
 impl<P> Replication<P> {
@@ -73,6 +92,7 @@ impl<P> Replication<P> {
             let followers = self.followers().map(|node| (node, self.monotonic_ms));
             self.followed_until_ms = followers.collect();
             self.waits.restart_fencing();
+            self.timed_states = TimedStates::default();
             // INVARIANT: the earlier terms decide whether a majority's proof outlives this change.
             // Unless they needed a majority, Raft may have removed all of the proof's witnesses.
             self.renewals.writers_epoch = renewals.writers_epoch;
@@ -107,8 +127,7 @@ impl<P> Replication<P> {
         self.stopped.contains(&node) || !self.roster.members.contains_key(&node)
     }
 
-    /// Returns the removed nodes whose leases a wait must outlast. It cannot outlast those of
-    /// [`Self::followers`], so its caller names these.
+    /// Returns the removed nodes that may still serve in a wait's scope.
     pub(crate) fn departing(&self, request: &WaitRequest) -> Vec<NodeId> {
         let is_in_scope = |member: &Member| match &request.scope {
             Scope::All | Scope::Serving => true,
@@ -120,9 +139,8 @@ impl<P> Replication<P> {
                 && matches!(request.stage, Stage::Visible | Stage::Stable)
                 && is_in_scope(member)
         };
-        let leased = self.leases.replicas.keys().copied();
-        let removed = leased.filter(|node| self.roster.members.get(node).is_some_and(is_departing));
-        removed.filter(|node| self.removed_writer_of(*node).is_none()).collect()
+        let all = self.leases.replicas.keys().chain(&self.renewals.unleased_departing).copied();
+        all.filter(|node| self.roster.members.get(node).is_some_and(is_departing)).collect()
     }
 
     /// Sets the reading of a clock that never jumps. Waits time leases with it.
@@ -149,10 +167,46 @@ impl<P> Replication<P> {
         if !request.accepts_fenced() || fencing.all_ms.is_some() {
             return fencing;
         }
+        self.fencing_at(fencing, &request.token)
+    }
+
+    /// Returns the timers with which a new wait begins.
+    pub(crate) fn first_fencing(&mut self, request: &WaitRequest) -> Fencing {
+        if !request.accepts_fenced() {
+            return Fencing::default();
+        }
+        // A node without streams gets few ticks.
+        self.timed_states.covering(&request.token).unwrap_or_else(|| {
+            self.timed_states.next_ms = 0;
+            self.time_states();
+            Fencing::default()
+        })
+    }
+
+    /// Notes the present state, and starts the timers of the states that enough writers have.
+    pub(crate) fn time_states(&mut self) {
+        if self.monotonic_ms < self.timed_states.next_ms || !self.can_fence() {
+            return;
+        }
+        let mut states = std::mem::take(&mut self.timed_states.states);
+        if states.back().is_none_or(|(last, _)| last != self.log.durable()) {
+            states.push_back((self.log.durable().clone(), Fencing::default()));
+            states.drain(..states.len().saturating_sub(2 * STATES_PER_LEASE));
+        }
+        for (state, fencing) in states.iter_mut().filter(|(_, it)| it.all_ms.is_none()) {
+            *fencing = self.fencing_at(*fencing, state);
+        }
+        let lease_ms = self.leases.replicas.values().map(|it| it.duration_ms).max();
+        let pause_ms = lease_ms.unwrap_or_default() / STATES_PER_LEASE as u64;
+        self.timed_states =
+            TimedStates { states, next_ms: self.monotonic_ms.saturating_add(pause_ms) };
+    }
+
+    fn fencing_at(&self, fencing: Fencing, token: &VersionVector) -> Fencing {
         let nothing = VersionVector::new();
         self.advance_fencing(fencing, |writer| {
             let known = self.progress.get(&writer).map_or(&nothing, |it| &it.durable);
-            dominates(if writer == self.me { self.log.durable() } else { known }, &request.token)
+            dominates(if writer == self.me { self.log.durable() } else { known }, token)
         })
     }
 
@@ -176,6 +230,9 @@ impl<P> Replication<P> {
     pub(crate) fn why_unfenced(&self, node: NodeId) -> String {
         match self.removed_writer_of(node) {
             Some(writer) => format!(", and it may follow the removed writer {writer}"),
+            None if self.renewals.unleased_departing.contains(&node) => format!(
+                ", and no lease stops it: stop it, and run `writ node remove {node} --stopped`"
+            ),
             None if self.renewals.static_replicas.contains(&node) => {
                 ", and as a static replica it may serve its last state".to_owned()
             }

@@ -73,6 +73,7 @@ pub struct Replication<P> {
     pub(crate) bootstrap: Bootstrap,
     pub(crate) transfers: Transfers,
     pub(crate) waits: Waits,
+    pub(crate) timed_states: crate::lease::TimedStates,
     /// The newest one: what is agreed to be at every member.
     pub(crate) barrier: Barrier,
     pub(crate) settled: Settled,
@@ -298,6 +299,7 @@ impl<P> Replication<P> {
             bootstrap: Bootstrap::default(),
             transfers: Transfers::default(),
             waits: Waits::default(),
+            timed_states: crate::lease::TimedStates::default(),
             barrier: Barrier::default(),
             settled: Settled::default(),
             own_lsn: 0,
@@ -431,6 +433,7 @@ impl<P> Replication<P> {
             self.probe();
         }
         self.send_due_heartbeats();
+        self.time_states();
         self.check_due_waits();
         self.take()
     }

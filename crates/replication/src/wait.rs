@@ -6,7 +6,7 @@
 //! settled by and the newest. Therefore
 //! - who is *removed* during a wait stays in it: it counts if it is known to have been there; if
 //!   the scope cannot be had without it the wait ends, as one that cannot be;
-//! - a removed node with a lease belongs to every wait until that lease has expired;
+//! - a removed node belongs to every wait until its lease has expired or its stop is recorded;
 //! - who *joins* during a wait, or begins to serve, belongs to it from then on;
 //! - a quorum is one of the writers that were asked for, and one of those that there are.
 //!
@@ -197,11 +197,12 @@ impl<P> Replication<P> {
             self.out.push(Effect::WaitOutcome { ticket, outcome });
             return self.take();
         }
+        let fencing = self.first_fencing(&request);
         let wait = Wait {
             due_ms: request.deadline_ms,
             request,
             settled: None,
-            fencing: Fencing::default(),
+            fencing,
             shown: Vec::new(),
             shown_ms: now_ms,
             looked_ms: now_ms,

@@ -107,6 +107,8 @@ pub fn transport() -> Server {
         .http2_keepalive_interval(Some(KEEP_ALIVE_INTERVAL))
         .http2_keepalive_timeout(Some(KEEP_ALIVE_TIMEOUT))
         .max_concurrent_streams(CONNECTION_CALLS_MAX)
+        // By default, 20 calls that time out while the node is paused end their whole connection.
+        .http2_max_pending_accept_reset_streams(Some(CONNECTION_CALLS_MAX as usize))
         .initial_stream_window_size(STREAM_WINDOW_BYTES)
         .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
 }

@@ -130,11 +130,10 @@ pub enum PlanKind {
 
 /// The result of a wait.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[must_use = "a wait can time out: test `propagated` and `may_still_serve`"]
+#[must_use = "a wait can time out: test `propagated`"]
 #[non_exhaustive]
 pub struct WaitOutcome {
-    /// True if the writes have propagated. A revocation holds everywhere only if
-    /// `may_still_serve` is empty too.
+    /// True if the writes have propagated.
     pub propagated: bool,
     /// The way in which the wait ended.
     pub result: WaitResult,
@@ -144,7 +143,7 @@ pub struct WaitOutcome {
     pub missing: Vec<NodeLag>,
     /// The nodes that answer nothing until they have the writes.
     pub fenced: Vec<NodeLag>,
-    /// The removed writers and replicas that may still answer. The wait does not cover them.
+    /// The missing nodes that were removed, and whose stop an operator must confirm.
     #[serde(default)]
     pub may_still_serve: Vec<NodeLag>,
     /// The written fields that another write changed, or `None` if the node cannot tell.
@@ -155,7 +154,7 @@ pub struct WaitOutcome {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum WaitResult {
-    /// Every member in the scope has the writes or is fenced. Removed nodes may still serve.
+    /// Every node in the scope has the writes or is fenced.
     Propagated,
     /// The time ran out.
     TimedOut,

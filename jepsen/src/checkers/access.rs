@@ -15,8 +15,7 @@ pub(super) fn revocation<'h>(history: &'h History, verdict: &mut Verdict<'h>) {
             history.ok_on(Check, &revoke.value.key).filter(|check| check.start > revoke.end)
         {
             let message = "a node allowed access after the wait for its revocation had succeeded";
-            let excuse = || Excuse::if_named(history, revoke, check);
-            verdict.require_or_excuse(!check.is_true(), excuse, &[revoke, check], message);
+            verdict.require(!check.is_true(), &[revoke, check], message);
         }
     }
     let mut was_allowed: BTreeMap<&str, bool> = BTreeMap::new();

@@ -4,8 +4,6 @@ use std::fmt;
 
 use serde::Serialize;
 
-use crate::history::{History, Op};
-
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum Excuse {
@@ -23,8 +21,6 @@ pub(crate) enum Excuse {
     ClockJump,
     /// The machine was too busy for the node to renew its lease.
     OverloadedMachine,
-    /// The wait said that this node may still serve.
-    NamedByWait,
     /// The harness was too slow to use a connection before the node closed it.
     StalledHarness,
     /// The node's clock was slow by more than the time since the grant's end.
@@ -33,17 +29,6 @@ pub(crate) enum Excuse {
     FastClock,
     /// The feed told the consumer to list again, and the listing covers the change.
     ListedAgain,
-}
-
-impl Excuse {
-    /// A wait promises nothing about a node that it names, until the cluster has recovered.
-    pub(super) fn if_named(history: &History, wait: &Op, read: &Op) -> Option<Self> {
-        let is_named = wait.value.may_still_serve.contains(&read.node)
-            && !wait.value.fenced.contains(&read.node);
-        let has_recovered =
-            history.windows.iter().any(|window| (wait.end..read.start).contains(&window.healed));
-        (is_named && !has_recovered).then_some(Self::NamedByWait)
-    }
 }
 
 impl fmt::Display for Excuse {
@@ -56,7 +41,6 @@ impl fmt::Display for Excuse {
             Self::TooFewWriters => "too few writers",
             Self::ClockJump => "clock jumps",
             Self::OverloadedMachine => "an overloaded machine",
-            Self::NamedByWait => "`may still serve`",
             Self::StalledHarness => "stalls of the harness",
             Self::SlowClock => "slow clocks",
             Self::FastClock => "fast clocks",

@@ -42,10 +42,7 @@ fn chain<'h>(history: &'h History, ops: &[&'h Op], verdict: &mut Verdict<'h>) {
         let follows = |read: &Op| at_most(ops, read) >= at_least(ops, earlier);
         for read in later() {
             let Some(message) = promise(earlier, read) else { continue };
-            let excuse = || {
-                let lost = || loss(history, ops, read).filter(|_| !earlier.waits_for_every_node());
-                Excuse::if_named(history, earlier, read).or_else(lost)
-            };
+            let excuse = || loss(history, ops, read).filter(|_| !earlier.waits_for_every_node());
             verdict.require_or_excuse(follows(read), excuse, &[earlier, read], message);
         }
         if earlier.value.prefix == "quorum" {

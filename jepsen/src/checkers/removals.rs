@@ -24,13 +24,7 @@ pub(super) fn removals<'h>(history: &'h History, verdict: &mut Verdict<'h>) {
                 format!("a node allowed after {} through /~all/ (`{method}`)", reply(wait));
             for check in history.ok_on(Check, subject).filter(|check| check.start > wait.end) {
                 awaited += 1;
-                let excuse = || Excuse::if_named(history, wait, check);
-                verdict.require_or_excuse(
-                    !check.is_true(),
-                    excuse,
-                    &[grant, wait, check],
-                    &message,
-                );
+                verdict.require(!check.is_true(), &[grant, wait, check], &message);
             }
         }
         let is_lost = || wait.is_none() && removals.iter().all(|op| may_be_lost(history, op));

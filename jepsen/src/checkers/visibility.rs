@@ -16,13 +16,12 @@ pub(super) fn waits<'h>(history: &'h History, verdict: &mut Verdict<'h>) {
         }
         let message = "a node lacked a write after the wait for it had succeeded";
         for read in later {
-            let named = || Excuse::if_named(history, wait, read);
             if wait.waits_for_every_node() {
-                verdict.require_or_excuse(read.is_true(), named, &[wait, read], message);
+                verdict.require(read.is_true(), &[wait, read], message);
             } else if wait.value.prefix == format!("region:n{}", read.node) {
                 verdict.require_or_excuse(
                     read.is_true(),
-                    || named().or_else(|| excuse_for_loss(history, wait, read)),
+                    || excuse_for_loss(history, wait, read),
                     &[wait, read],
                     message,
                 );

@@ -3,7 +3,6 @@
 use anyhow::{Result, ensure};
 
 use crate::{
-    client::Request,
     cluster::{Node, Role},
     history::Host,
     run::Run,
@@ -36,13 +35,14 @@ pub(super) async fn remove(run: &Run<'_>, via: Host, id: u64) -> Result<()> {
     }
 }
 
-/// Confirms the stop of each removed node that waits still name, if its data is gone.
+/// Confirms the stop of each removed node that makes waits fail, if its data is gone.
 pub(super) async fn confirm_stops(run: &Run<'_>) -> Result<()> {
     let cluster = run.cluster;
     let confirm = async || {
-        let mut read = Request::iam("ListAccountAliases", &[]);
-        "/~propagated/".clone_into(&mut read.path);
-        for id in run.send(1, &read).await?.node_ids("may_still_serve") {
+        let status = cluster.operate(1, &["status", "-o", "json"]).await?;
+        let status: serde_json::Value = serde_json::from_str(&status)?;
+        let removed = status["may_still_serve"].as_array().into_iter().flatten();
+        for id in Vec::from_iter(removed.filter_map(serde_json::Value::as_u64)) {
             if cluster.hosts_of(&[id]).is_empty() {
                 cluster.operate(1, &["node", "remove", &id.to_string(), "--stopped"]).await?;
             }

@@ -93,7 +93,8 @@ def test_a_context_outlives_a_replaced_node(cluster, writ, add, monkeypatch):
     add("a", 3)
     cluster.kill(3)
     assert cluster.grpc(3) in writ("wait", "--scope", "node:1", code=3)
-    eventually(lambda: cluster.writ("node", "remove", "3").returncode == 0, 60, "the removal")
+    remove = "node", "remove", "3", "--stopped"
+    eventually(lambda: cluster.writ(*remove).returncode == 0, 60, "the removal")
     eventually(lambda: state(cluster, 2, 3) == "removed", 60, "node 2 knows of the removal")
     writ("wait", "--timeout", "60s")
 

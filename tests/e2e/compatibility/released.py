@@ -112,11 +112,11 @@ def restored(release: str, source: str, original: Cluster, directory: Path) -> I
         if source == "archive":
             # The original cluster has added objects of this build to its own copy.
             unpack(release, directory, "archive")
-            arguments = ["--archive", directory / "archive", "--keep-sessions"]
+            arguments = ["--archive", directory / "archive"]
         else:
             arguments = [DIRECTORY / release / "writ.backup"]
-        # Without this word, a revocation would name the old nodes and exit with 3.
-        arguments.append("--old-nodes-stopped")
+        # Without the second flag, the old nodes would make each wait fail.
+        arguments += ["--keep-sessions", "--old-nodes-stopped"]
         succeeds(cluster.writ("backup", "restore", *arguments, *cluster.target))
         cluster.start()
         yield cluster

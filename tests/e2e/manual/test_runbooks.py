@@ -130,7 +130,9 @@ def test_writes_that_only_a_replica_has_are_resubmitted_or_discarded(book, write
         listed = book.run("node remove", values, status=1)
         return values | {"LIST_ID": re.search(r"--resubmit (\w+)", listed)[1]}
 
-    book.run("--resubmit", lose_a_writer("kept"))
+    values = lose_a_writer("kept")
+    book.run("--resubmit", values)
+    writer.writ("node", "remove", str(values["ID"]), "--stopped")
     book.run("--discard", lose_a_writer("discarded"))
     assert users(writer.iam()) == {"ada", "kept"}
     replica.logs("stranded")
@@ -392,7 +394,8 @@ def test_an_emergency_starts_and_the_doctor_reports_it(book, writer):
 def test_a_confirmed_stop_ends_the_tracking_of_a_removed_node(book, writer):
     lose_a_third_writer(writer)
     writer.writ("node", "remove", "3")
-    assert "may still serve" in book.run("writ wait")
+    writer.iam().create_user(UserName="later")
+    assert "may still serve" in book.run("writ wait", status=3)
     assert "--stopped" in book.run("doctor", status=1)
     book.run("node remove")
     assert book.run("writ wait").endswith("propagated\n") and book.run("status")

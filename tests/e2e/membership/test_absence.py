@@ -12,7 +12,7 @@ def test_who_was_away_hears_a_leader_that_joined_meanwhile(cluster, monkeypatch)
     cluster.kill(REPLICA)
     # Another node takes the place of the last writer, at its addresses.
     cluster.kill(WRITERS)
-    removed = cluster.writ("node", "remove", str(WRITERS))
+    removed = cluster.writ("node", "remove", str(WRITERS), "--stopped")
     assert removed.returncode == 0, removed.stderr
     shutil.rmtree(cluster.node(WRITERS).data_dir)
     created = cluster.writ("token", "create", "--role", "writer")

@@ -1,5 +1,6 @@
 """Removed nodes: replicas that may still serve, pruned entries, and a lost writer's writes."""
 
+import json
 import re
 import shutil
 import time
@@ -14,7 +15,7 @@ from support.seeds import members, one_cluster, seeded
 from support.servers import ACCOUNT, PERMIT_STATIC
 
 
-def test_waits_name_a_removed_static_replica_until_it_is_known_to_have_stopped(servers):
+def test_waits_fail_for_a_removed_static_replica_until_it_is_known_to_have_stopped(servers):
     (writer,), flags = seeded(servers, 1)
     writer.start(PERMIT_STATIC).ready().create_account()
     live, returning, gone = (servers.add("--role=replica", *flags).start_static() for _ in "123")
@@ -25,16 +26,31 @@ def test_waits_name_a_removed_static_replica_until_it_is_known_to_have_stopped(s
         True
     ] * 2
     live.process.wait(START_SECONDS)
-    written = writer.iam("~all/").create_user(UserName="ada")
-    assert written["ResponseMetadata"]["HTTPHeaders"]["x-writ-may-still-serve"] == "3,4"
-    _, reply = http.post("/v1/wait", {"consistency_token": token_of(written)})
-    assert [one["node"] for one in reply["may_still_serve"]] == [3, 4]
+    with pytest.raises(
+        ClientError, match=r"PropagationTimeout.*node 3.*remove 4 --stopped"
+    ) as late:
+        writer.iam("~all/").create_user(UserName="ada")
+    wait = {"consistency_token": token_of(late.value.response), "timeout_ms": 100}
+    _, reply = http.post("/v1/wait", wait)
+    assert not reply["propagated"] and [one["node"] for one in reply["may_still_serve"]] == [3, 4]
+    _, reply = http.post("/v1/wait", wait | {"scope": "quorum"})
+    assert reply["propagated"] and not reply["may_still_serve"]
     returning.start().process.wait(START_SECONDS)
-    assert re.findall(r"may still serve: node (\d)", writer.writ("wait")) == ["4"]
-    key = writer.writ("api-key", "create", "--user=ada").split("_")[1]
-    assert "may still serve: node 4" in servers.writ("api-key", "revoke", key).stderr
+    done = servers.writ("wait", "--timeout=100ms")
+    assert done.returncode == 3 and re.findall(r"may still serve: node (\d)", done.stdout) == ["4"]
+    done = servers.writ("api-key", "revoke", http.headers["Authorization"].split("_")[1])
+    assert done.returncode == 3 and "may still serve: node 4" in done.stderr
     writer.writ("node", "remove", "4", "--stopped")
     assert writer.writ("wait") == "propagated\n"
+
+
+def test_a_removed_leader_confirms_its_stop_at_once(servers):
+    writers, _ = seeded(servers, 3)
+    one_cluster([node.start() for node in writers])
+    leader = writers[0].create_account().status()["leader"]
+    other = next(node for node in writers if node.identity()["node"] != leader)
+    removed = json.loads(other.writ("node", "remove", str(leader), "-o=json"))
+    assert not removed["may_still_serve"]
 
 
 def test_stopped_replicas_are_pruned_and_one_that_returns_learns_of_its_removal(servers):
@@ -108,6 +124,7 @@ def test_a_removal_lists_the_writes_that_only_a_replica_has_and_resubmits_them(s
     assert "not that of the current list" in wrong.stderr and "new" not in users(loss.writer.iam())
     loss.writer.writ(*loss.listing.splitlines()[-1].split()[1:])
     loss.lost.ready()
+    loss.writer.writ("node", "remove", loss.id, "--stopped")
     loss.writer.writ("wait", "--token", loss.token, "--stage=stable", "--timeout=60s")
     for node in *loss.survivors, loss.lost, loss.replica:
         assert "new" in users(node.iam())
@@ -131,7 +148,7 @@ def test_writes_that_only_a_replica_received_outlast_that_replica_and_a_restart(
     eventually(
         lambda: "lists the writes" in servers.writ("doctor").stdout, START_SECONDS, "the problem"
     )
-    loss.writer.writ(*listing.splitlines()[-1].split()[1:])
+    loss.writer.writ(*listing.splitlines()[-1].split()[1:], "--stopped")
     loss.writer.writ("wait")
     for node in loss.survivors:
         assert node.iam().list_access_keys(UserName="ada")["AccessKeyMetadata"] == []
@@ -176,7 +193,7 @@ def test_writes_of_two_lost_writers_that_depend_on_each_other_are_resubmitted_to
         node.ready()
     for node in ids:
         listing = eventually(lambda n=node: unshared_writes(servers, n), START_SECONDS, "the list")
-        survivors[0].writ(*listing.splitlines()[-1].split()[1:])
+        survivors[0].writ(*listing.splitlines()[-1].split()[1:], "--stopped")
     survivors[0].writ("wait")
     for node in *survivors, replica:
         assert users(node.iam()) == {"ada", *names}

@@ -28,8 +28,9 @@ def test_a_node_that_is_gone_for_too_long_is_removed_and_cannot_come_back(cluste
     cluster.kill(3)
     eventually(lambda: state(cluster, 3) == "removed", NOTICE_SECONDS, "the eviction of node 3")
     assert {state(cluster, number) for number in (1, 2, 4)} == {"active"}
-    # Waits are about those who are left.
-    cluster.iam(1, prefix="~all").create_user(UserName="after-the-eviction")
+    # An evicted writer may still run, until it reports its stop below.
+    cluster.iam(1).create_user(UserName="after-the-eviction")
+    assert "may still serve: node 3" in cluster.writ("wait", "--timeout=100ms").stdout
 
     late = cluster.start_again(3)
     fence = Path(cluster.node(3).data_dir) / "fenced"
@@ -39,6 +40,7 @@ def test_a_node_that_is_gone_for_too_long_is_removed_and_cannot_come_back(cluste
     with pytest.raises(urllib.error.HTTPError) as refused:
         urllib.request.urlopen(keys, timeout=10)
     assert refused.value.code == 503
+    cluster.wait("--timeout", "60s")
     end(late)
     again = cluster.start_again(3)
     assert again.wait(START_SECONDS) != 0

@@ -24,6 +24,7 @@ def test_founder_with_an_empty_disk_waits_and_replaces_its_old_entry(servers):
     writers, _ = seeded(servers, 3)
     cluster_id = one_cluster([node.start() for node in writers])
     writers[0].create_account().iam("~all/~confirmed/").create_user(UserName="ada")
+    old = str(writers[0].identity()["node"])
     for node in writers:
         node.kill()
     shutil.rmtree(writers[0].data_dir)
@@ -31,6 +32,7 @@ def test_founder_with_an_empty_disk_waits_and_replaces_its_old_entry(servers):
     writers[0].stop()
     assert one_cluster([node.start() for node in writers]) == cluster_id
     assert members(writers[0]) == {node.identity()["node"] for node in writers}
+    writers[0].writ("node", "remove", old, "--stopped")
     writers[0].iam("~all/~confirmed/").create_user(UserName="grace")
     assert len(writers[0].iam().list_users()["Users"]) == 2
 

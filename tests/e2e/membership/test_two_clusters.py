@@ -27,11 +27,13 @@ def test_a_cluster_and_its_restore_name_each_other(servers):
     assert "the archive may still grow" in done.stderr and replica.grpc in succeeds(done)
     new.start().ready().write_context()
 
-    disabled = servers.writ("user", "disable", "eve")
+    disabled = servers.writ("user", "disable", "eve", "--timeout=1s")
     assert disabled.returncode == NOT_PROPAGATED and "not yet on every node" in disabled.stdout
+    waited = servers.writ("wait", "--timeout=100ms")
+    assert waited.returncode == NOT_PROPAGATED
     for node in (old, replica):
         number = node.identity()["node"]
-        assert f"may still serve: node {number}: it is from before the restore" in new.writ("wait")
+        assert f"may still serve: node {number}: it is from before the restore" in waited.stdout
         assert f"node {number} at {node.grpc} is from before the restore" in new.writ("status")
         finding(new, "removed", "problem", node.grpc)
 
@@ -65,7 +67,7 @@ def test_an_archive_that_grows_during_a_restore_overrules_the_operator(servers):
     assert "the archive still grows" in done.stderr and f"node 1 at {old.grpc}" in succeeds(done)
 
 
-def test_unconfirmed_old_nodes_stop_no_work_of_the_restored_cluster(servers):
+def test_unconfirmed_old_nodes_stop_only_the_waits_for_all_nodes(servers):
     (old,), flags = seeded(servers, 1)
     old.start().ready().create_account()
     replica = servers.add("--role", "replica", LEASE, *flags).start().ready()
@@ -82,14 +84,15 @@ def test_unconfirmed_old_nodes_stop_no_work_of_the_restored_cluster(servers):
     # The same address could be in another network, so it does not confirm the old replica's stop.
     destroy(replica)
     replica.start().ready()
-    new.iam("~all/~confirmed/").create_user(UserName="ada")
-    new.iam("~all/").delete_user(UserName="ada")
+    new.iam("~quorum/~confirmed/").create_user(UserName="ada")
+    new.iam("~quorum/").delete_user(UserName="ada")
     eventually(lambda: metric_at(new.ops, "writ_transactions_unstable") == 0, START_SECONDS)
     new.writ("keys", "rotate", "data")
     replica.kill()
     new.iam().create_user(UserName="grace")
-    printed = new.writ("wait")
-    assert "fenced: node 1002" in printed and "may still serve: node 2" in printed
+    assert "may still serve: node 2" in servers.writ("wait", "--timeout=100ms").stdout
+    new.writ("node", "confirm-old-stopped")
+    assert "fenced: node 1002" in new.writ("wait")
 
     confirmed = attempt(servers.writer(), backup, "--old-nodes-stopped", "--output=json")
     assert json.loads(succeeds(confirmed))["may_still_serve"] == []

@@ -25,13 +25,12 @@ def test_every_signal_names_a_removed_writer_and_its_replica_until_they_stop(tmp
         assert site.host(1).call(lambda: metric_at(OPS, "writ_removed_writers_unconfirmed")) == 1
 
         assert "--stopped" in site.writ(1, "node", "remove", "4").stderr
-        done = site.writ(1, "user", "disable", "ada")
+        done = site.writ(1, "user", "disable", "ada", "--timeout=1s")
         assert done.returncode == 3 and "but not yet on every node" in done.stdout
         assert re.findall(r"may still serve: node (\d)", done.stdout) == ["3", "4"]
-        with pytest.raises(ClientError, match="NoSuchEntity") as absent:
+        with pytest.raises(ClientError, match=r"PropagationTimeout.*node 3.*node 4"):
             site.host(1).call(lambda: site.client(1, prefix="/~all/").delete_user(UserName="bob"))
-        headers = absent.value.response["ResponseMetadata"]["HTTPHeaders"]
-        assert headers["x-writ-may-still-serve"] == "3,4"
+        assert site.writ(1, "wait", "--timeout=1s").returncode == 3
         done = site.writ(1, "keys", "rotate", "session", "--revoke-sessions")
         assert done.returncode == 3 and "the removed writer 3 may still accept" in done.stdout
 
@@ -65,7 +64,7 @@ def test_the_console_names_a_removed_writer_until_it_reports_its_stop(own_cluste
     client = signed_in(own_cluster, "ada")
     cuts.cut(own_cluster, 3)
     eventually(lambda: own_cluster.writ("node", "remove", 3).returncode == 0, START_SECONDS)
-    own_cluster.writ("user", "disable", "eve")
+    own_cluster.writ("user", "disable", "eve", "--timeout=100ms")
 
     def status():
         return find(client.get("users/offboard/status", UserName="eve"), "//*[@id='nodes']")

@@ -84,7 +84,8 @@ def test_a_replica_keeps_writes_whose_dots_the_cluster_has_reused(servers, pair,
         shutil.rmtree(writer.data_dir)
         saved = servers.directory / source
         if source == "backup":
-            succeeds(servers.writ("backup", "restore", saved, *target(servers, writer)))
+            flags = *target(servers, writer), "--old-nodes-stopped"
+            succeeds(servers.writ("backup", "restore", saved, *flags))
         else:
             shutil.copytree(saved, writer.data_dir)
         writer.start().ready()

@@ -57,7 +57,8 @@ def test_the_survivors_continue_and_the_lost_majority_is_refused(own_cluster, tm
         old.iam(1, prefix="~quorum").create_user(UserName="from-the-lost")
         eventually(lambda: old.status(1)["leader"], START_SECONDS, "a leader of the old majority")
         old.iam(1).create_account_alias(AccountAlias="from-the-lost")
-        new.iam(2, prefix="~all").create_user(UserName="after")
+        new.iam(2, prefix="~quorum").create_user(UserName="after")
+        assert "from before the restore" in new.writ("wait", "--timeout=100ms").stdout
         new.assert_healthy()
         for number in new.numbers():
             assert users(new.iam(number)) == expected | {"after"}

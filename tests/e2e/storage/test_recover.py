@@ -33,7 +33,7 @@ def test_what_only_a_removed_node_had_is_written_down_for_review(cluster, tmp_pa
     member = cluster.writ("recover", directory)
     assert member.returncode == 1
     assert "node 3 is a member: start it" in member.stderr
-    removed = cluster.writ("node", "remove", "3")
+    removed = cluster.writ("node", "remove", "3", "--stopped")
     assert removed.returncode == 0, removed.stderr
 
     bundle = tmp_path / "bundle.json"

@@ -29,6 +29,17 @@ def test_a_restore_from_the_archive_undoes_no_revocation(servers):
     assert accepted(new, keys | {"new": assume(new, keys["ada"], "reader")}) == {"ada", "new"}
 
 
+def test_a_restore_from_a_file_ends_all_sessions(servers):
+    node = servers.writer().start("--init").ready().create_account()
+    keys, backup = issue_and_back_up(node)
+    keys["later"] = assume(node, keys["ada"], "reader")
+    node.writ("keys", "rotate", "session", "--revoke-sessions")
+    destroy(node)
+    new, _ = restore(servers, backup)
+    keys["new"] = assume(new, keys["ada"], "reader")
+    assert accepted(new, keys) == {"ada", "bob", "eve", "new"}
+
+
 def test_the_archive_holds_the_control_state(servers):
     archive = Archive(servers)
     node = archive.found()
@@ -50,7 +61,7 @@ def test_without_an_archive_a_restore_warns_and_recover_lists_each_revocation(se
     node.writ("keys", "rotate", "session", "--revoke-sessions")
     node.stop()
     new = servers.writer()
-    done = attempt(new, backup)
+    done = attempt(new, backup, "--keep-sessions")
     lost = json.loads(new.start().ready().write_context().writ("recover", node.data_dir))
     assert "deployer" in json.dumps(lost["transactions"])
     assert "sessions" in json.dumps(lost["control"])

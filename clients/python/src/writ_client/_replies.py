@@ -71,8 +71,7 @@ class Plan:
 class WaitOutcome:
     """The result of a wait. It is truthy only if the writes have propagated.
 
-    A revocation holds everywhere only if `may_still_serve` is empty too. The client logs a warning
-    for each node in that list.
+    `may_still_serve` has the missing nodes that were removed. The client logs a warning for each.
     """
 
     propagated: bool

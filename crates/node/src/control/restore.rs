@@ -20,6 +20,8 @@ use super::{ControlState, NodeState, RosterEntry};
 const SKIPPED_IDS_MIN: u32 = 500;
 /// A restored cluster numbers its nodes from the start of such a block: 1001, 2001 and so on.
 const ID_BLOCK: u32 = 1000;
+/// The address of the entry that stands for the replicas which the restored data does not list.
+const UNLISTED: &str = "every-unlisted-replica";
 
 /// The parts of the control state that a restore replaces.
 pub struct Replacement {
@@ -80,7 +82,9 @@ impl ControlState {
     /// As [`Self::restored_node`], or when the new writer's entry is invalid.
     pub fn restored(mut self, data: &Summary, new: Replacement) -> Result<Self, RestoreError> {
         let Replacement { ca_certificate, ca_key, token_mac_key, first_node } = new;
-        self.next_node = self.restored_node(data)?.0;
+        let first_id = self.restored_node(data)?;
+        self.stand_in_for_unlisted();
+        self.next_node = first_id.0;
         let first_node = self.new_entry(&first_node, NodeState::Active);
         let first_node = first_node.map_err(|_| RestoreError::FirstNode)?;
         // A node that was joining may have begun to serve after the state was saved.
@@ -114,6 +118,23 @@ impl ControlState {
         };
         self.advance_barrier(&barrier).map_err(|_| RestoreError::Incomplete)?;
         Ok(self)
+    }
+
+    /// Adds one entry for all the replicas that a replica's own view omits.
+    fn stand_in_for_unlisted(&mut self) {
+        let mut assigned = (1..self.next_node).map(NodeId);
+        let unlisted = assigned.rfind(|node| self.node(*node).is_none());
+        let viewer = self.viewer.and_then(|viewer| self.node(viewer));
+        if let Some((node, viewer)) = unlisted.zip(viewer) {
+            let entry = RosterEntry {
+                node,
+                state: NodeState::Active,
+                grpc_address: UNLISTED.to_owned(),
+                aws_address: String::new(),
+                ..viewer.clone()
+            };
+            Arc::make_mut(&mut self.roster).insert(node, entry);
+        }
     }
 
     /// Lowers the stable vector to the data of replicas, which may have got the barrier first.

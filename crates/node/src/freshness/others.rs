@@ -5,8 +5,8 @@ use crdt::NodeId;
 use crate::{Node, NodeState, Role, RosterEntry, control::lease::limit_ms};
 
 impl Node {
-    /// Returns the removed nodes that no wait covers: those without a lease, and the replicas that
-    /// may have theirs from a removed writer.
+    /// Returns the removed nodes that no wait can outlast: those without a lease, and the replicas
+    /// that may have theirs from a removed writer.
     pub fn may_still_serve(&self) -> impl Iterator<Item = &RosterEntry> {
         let removed = |entry: &&RosterEntry| entry.state == NodeState::Removed;
         // Most clusters have no departing node, and then the leases need no scan.

@@ -60,6 +60,27 @@ mod tests {
     }
 
     #[test]
+    fn a_wait_for_an_earlier_state_does_not_outlast_the_same_lease_again() {
+        let mut writer = waiting_writer(Stage::Visible, &[]);
+        report(&mut writer, 2, echo(2, 1, EPOCH));
+        report(&mut writer, 3, echo(3, 1, EPOCH));
+        assert!(!is_fenced_at(&mut writer, 100) && is_fenced_at(&mut writer, 1_120));
+        let ends_at_once = |writer: &mut Machine| {
+            let (token, scope) = (writer.durable().clone(), Scope::node(NodeId(REPLICA)));
+            let request =
+                WaitRequest { token, scope, stage: Stage::Visible, deadline_ms: u64::MAX };
+            let effects = writer.wait(3_601_120, 2, request);
+            effects
+                .iter()
+                .any(|it| matches!(it, Effect::WaitOutcome { outcome, .. } if outcome.is_success()))
+        };
+        assert!(ends_at_once(&mut writer));
+        writer.append(Dot::new(NodeId(1), 2), &VersionVector::new(), (*b"y").into());
+        writer.persisted(3_601_120, 2);
+        assert!(!ends_at_once(&mut writer));
+    }
+
+    #[test]
     fn a_fenced_replica_is_no_durable_copy() {
         let mut writer = waiting_writer(Stage::Durable, &[3]);
         report(&mut writer, 2, echo(2, 1, EPOCH));

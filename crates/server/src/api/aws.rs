@@ -87,8 +87,6 @@ pub const REQUEST_ID: &str = "x-amzn-requestid";
 const CONTESTED: &str = "x-writ-contested";
 /// Lists the read replicas that a wait reported as fenced.
 const FENCED: &str = "x-writ-fenced";
-/// Lists the removed read replicas that a wait cannot cover.
-const MAY_STILL_SERVE: &str = "x-writ-may-still-serve";
 
 /// Names the action of a request that is JSON.
 const TARGET: &str = "x-amz-target";
@@ -371,7 +369,7 @@ impl Handler for AwsHttp {
             }
             Err(refusal) => self.refuse(&parts, refusal, &request_id).await,
         };
-        self.respond(answer, request_id, observation, &parts)
+        self.respond(answer, request_id, observation)
     }
 }
 
@@ -381,9 +379,7 @@ impl AwsHttp {
         answer: Answer,
         request_id: String,
         observation: Observation,
-        parts: &Parts,
     ) -> Response<Full<Bytes>> {
-        let has_prefix = parts.uri.path() != "/";
         let Answer { body, content_type, status, token, action, code, contested, fenced } = answer;
         observation.finish_as(action, self.core.metrics(), code);
         tracing::debug!(request_id, action, code, "answered");
@@ -395,10 +391,6 @@ impl AwsHttp {
         let contested: Vec<String> = contested.iter().map(ToString::to_string).collect();
         let contested = (!contested.is_empty()).then(|| (CONTESTED, contested.join(",")));
         let fenced = fenced_header(&fenced);
-        // With a prefix, "not found" and "already exists" also speak for other nodes.
-        let removed = (has_prefix && matches!(status, 200 | 404 | 409))
-            .then(|| self.may_still_serve())
-            .flatten();
         let mut add = |name: HeaderName, value: String| {
             if let Ok(value) = HeaderValue::try_from(value) {
                 headers.insert(name, value);
@@ -406,16 +398,10 @@ impl AwsHttp {
         };
         add(const { HeaderName::from_static(REQUEST_ID) }, request_id);
         add(TOKEN_HEADER.clone(), token);
-        for (name, value) in [contested, fenced, removed].into_iter().flatten() {
+        for (name, value) in [contested, fenced].into_iter().flatten() {
             add(HeaderName::from_static(name), value);
         }
         response
-    }
-
-    fn may_still_serve(&self) -> Option<(&'static str, String)> {
-        let removed = self.core.peek(crate::service::waits::may_still_serve).ok()?;
-        let ids: Vec<String> = removed.iter().map(|one| one.node.to_string()).collect();
-        (!ids.is_empty()).then(|| (MAY_STILL_SERVE, ids.join(",")))
     }
 }
 

@@ -111,6 +111,9 @@ pub struct Rehearsal {
     /// The output format.
     #[arg(short, long, default_value = "table")]
     output: Format,
+    /// Do not end all sessions. A session whose revocation was lost then works again.
+    #[arg(long)]
+    keep_sessions: bool,
     #[command(flatten)]
     archive: archive::Options,
 }
@@ -128,10 +131,13 @@ pub struct Target {
     #[arg(long, env = "WRIT_NODE_REGION", default_value_t = NodeConfig::default().region)]
     #[arg(value_parser = parse_region)]
     region: String,
-    /// Confirm that no node of the old cluster runs or can start. Otherwise waits name those nodes
-    /// until you run `writ node confirm-old-stopped`.
+    /// Confirm that no node of the old cluster runs or can start. Otherwise waits for all nodes
+    /// fail until you run `writ node confirm-old-stopped`.
     #[arg(long)]
     old_nodes_stopped: bool,
+    /// Do not end all sessions. A session whose revocation was lost then works again.
+    #[arg(long)]
+    keep_sessions: bool,
     #[command(flatten)]
     archive: archive::Options,
 }

@@ -38,6 +38,12 @@ pub(crate) fn share_of_limit() -> u64 {
     (getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX) / 4).max(LIMIT_MIN)
 }
 
+/// Returns the connection cap of the smaller listener for clients, under the limit in force.
+pub(crate) fn client_connections() -> usize {
+    let limit = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX);
+    Budget::of(limit.max(LIMIT_MIN)).map_or(0, |budget| budget.aws.min(budget.grpc))
+}
+
 impl Budget {
     /// Reserves a quarter of `limit`, at least 128, and divides the rest.
     /// Returns `None` below [`LIMIT_MIN`].

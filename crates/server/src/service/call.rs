@@ -46,6 +46,7 @@ pub struct Guard {
     pub(crate) cluster: Arc<Cluster>,
     pub(crate) audit: Option<Arc<Audit>>,
     pub(crate) service_uses: Arc<ServiceUses>,
+    pub(super) waiting: super::waiting::WaitingCalls,
 }
 
 /// One call by an authenticated requester.
@@ -388,7 +389,11 @@ impl Guard {
         audit: Option<Arc<Audit>>,
         service_uses: Arc<ServiceUses>,
     ) -> Self {
-        Self { cluster, audit, service_uses }
+        let waiting = super::waiting::WaitingCalls::new(
+            crate::runtime::descriptors::client_connections(),
+            cluster.core.metrics(),
+        );
+        Self { cluster, audit, service_uses, waiting }
     }
 
     /// Records a request whose credential the node refused.

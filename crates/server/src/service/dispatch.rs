@@ -257,6 +257,12 @@ async fn recorded(
         Ok(recording) => (recording, parsed),
         Err(error) => (None, Err(error.api)),
     };
+    let may_wait = request.until != Until::default() || matches!(route.mode, Mode::Strict(_));
+    let account = request.caller.as_ref().filter(|_| may_wait).map(|caller| caller.account);
+    let (_place, parsed) = match account.map(|account| guard.waiting.admit(account)).transpose() {
+        Ok(place) => (place, parsed),
+        Err(error) => (None, Err(error)),
+    };
     let result = match (parsed, route.mode) {
         (Ok(parsed), Mode::AsAsked) => carry_out(dispatcher, request, parsed).await,
         (Ok(parsed), Mode::Strict(announced)) => {

@@ -31,6 +31,7 @@ pub(crate) mod status;
 pub(crate) mod trail;
 pub(crate) mod transfer;
 pub(crate) mod undelete;
+mod waiting;
 pub(crate) mod waits;
 
 pub(crate) use self::{call::Call, error::Error};

@@ -8,6 +8,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use aws_api::ApiError;
 use crdt::{Dot, VersionVector, covers};
 use identity::{
     NameVerdict, NamesOf,
@@ -21,9 +22,10 @@ use super::{
     Call, Error,
     call::{Guard, Permission},
     dispatch::outcome_name,
+    waiting::Place,
 };
 use crate::{
-    cluster::{archive, name_claims},
+    cluster::{Cluster, archive, name_claims},
     engine::handle::{Core, Stopping, Wait, WaitRequest},
     observability::metrics,
 };
@@ -31,8 +33,10 @@ use crate::{
 const WAIT: Permission = Permission::Shared("writ:WaitForPropagation");
 /// The longest wait.
 const TIMEOUT_MAX: Duration = Duration::from_secs(3600);
-/// What a wait lasts that does not say.
-const TIMEOUT: Duration = Duration::from_secs(10);
+/// The timeout of a wait that names none.
+pub(super) const TIMEOUT: Duration = Duration::from_secs(10);
+/// A default timeout outlasts the profile's lease by this much, so that the wait can fence a node.
+const AFTER_LEASE: Duration = Duration::from_secs(3);
 /// Lost names that an outcome tells, at most.
 const LOST_SHOWN_MAX: usize = 20;
 /// The most removed nodes that an outcome names.
@@ -41,6 +45,9 @@ const REMOVED_SHOWN_MAX: usize = 100;
 /// Starts a wait. Without a token, the wait covers this node's whole state.
 pub(crate) async fn begin(call: Call, request: &v1::WaitRequest) -> Result<Begun, Error> {
     let (core, tokens) = (&call.guard.cluster.core, request.consistency_token.as_str());
+    let account = call.requester.account();
+    let place = account.map(|account| call.guard.waiting.admit(account)).transpose();
+    let place = place.map_err(|error| ApiError { status: 429, ..error })?;
     // A caller that is already authorized gets progress at once, however far behind this node is.
     if call.authorize(&WAIT, "").await.is_err() {
         call.authorize(&WAIT, tokens).await?;
@@ -48,21 +55,26 @@ pub(crate) async fn begin(call: Call, request: &v1::WaitRequest) -> Result<Begun
     let scope = node::parse_scope(&request.scope).map_err(Error::invalid)?;
     let stage = stage(request.stage());
     let timeout = match request.timeout_ms {
-        0 => TIMEOUT,
+        0 => outlasting_lease(&call.guard.cluster, TIMEOUT),
         ms => Duration::from_millis(u64::from(ms)).min(TIMEOUT_MAX),
     };
     let opened = core.read(|node| {
         if tokens.is_empty() { Ok(node.vector().clone()) } else { node.open_token(tokens) }
     });
     let token = opened.await?.0.map_err(Error::invalid)?;
-    let account = call.requester.account();
     let names = (request.stage() == v1::Stage::Confirmed)
         .then(|| NamesOf::Account { account, upto: token.clone() });
     let writes = Write::of(&call.guard, tokens, account)?;
     let wait = core.wait(WaitRequest { token: token.clone(), scope, stage, timeout }).await?;
     let (tokens, is_for_archive) = (tokens.to_owned(), request.stage() == v1::Stage::Archived);
     let deadline = Instant::now() + timeout;
-    Ok(Begun { guard: call.guard, tokens, token, wait, names, is_for_archive, writes, deadline })
+    let guard = call.guard;
+    Ok(Begun { guard, tokens, token, wait, names, is_for_archive, writes, deadline, place })
+}
+
+/// Lengthens a default timeout if it is too short to fence a node.
+pub(super) fn outlasting_lease(cluster: &Cluster, timeout: Duration) -> Duration {
+    timeout.max(Duration::from_millis(cluster.rules().0.lease_ms()) + AFTER_LEASE)
 }
 
 /// Returns the causal order of two tokens.
@@ -143,6 +155,8 @@ pub(crate) struct Begun {
     /// The writes whose answers carried the tokens.
     writes: Vec<Write>,
     deadline: Instant,
+    /// A node's own wait has none.
+    place: Option<Place>,
 }
 
 impl Begun {
@@ -224,8 +238,17 @@ async fn outcome<F: Future>(
     begun: Begun,
     report: impl Fn(v1::WaitProgress) -> F,
 ) -> Result<v1::WaitOutcome, Stopping> {
-    let Begun { ref guard, tokens, token, wait, names, is_for_archive, mut writes, deadline } =
-        begun;
+    let Begun {
+        ref guard,
+        tokens,
+        token,
+        wait,
+        names,
+        is_for_archive,
+        mut writes,
+        deadline,
+        place: _held,
+    } = begun;
     let started = Instant::now();
     let (mut outcome, mut reason) = tokio::select! {
         ended = end(guard, wait, names, deadline, report) => ended?,
@@ -259,7 +282,8 @@ async fn outcome<F: Future>(
     let mut outcome = v1::WaitOutcome { archived, has_archive, ..wire_outcome(outcome) };
     outcome.node = guard.cluster.local.node;
     outcome.writers = guard.cluster.core.peek(writers)?;
-    outcome.may_still_serve = guard.cluster.core.peek(may_still_serve)?;
+    outcome.may_still_serve =
+        guard.cluster.core.peek(|it| may_still_serve(it, &outcome.missing))?;
     if !reason.is_empty() {
         outcome.reason = reason;
     }
@@ -303,8 +327,8 @@ async fn end<F: Future>(
     }
 }
 
-/// Returns the removed nodes that no wait can cover.
-pub(crate) fn may_still_serve(node: &Node) -> Vec<v1::NodeWait> {
+/// Returns the missing nodes that were removed, and whose stop an operator must confirm.
+fn may_still_serve(node: &Node, missing: &[v1::NodeWait]) -> Vec<v1::NodeWait> {
     let why = |entry: &RosterEntry| match (entry.role, node.control().lease(entry.node).promised_ms)
     {
         _ if entry.predates_restore() => "it is from before the restore, and may not have stopped",
@@ -312,10 +336,9 @@ pub(crate) fn may_still_serve(node: &Node) -> Vec<v1::NodeWait> {
         (Role::Replica, 0) => "it was removed without a lease, and has not confirmed its stop",
         (Role::Replica, _) => "it was removed, and may renew its lease at a removed writer",
     };
-    let named = node.may_still_serve().take(REMOVED_SHOWN_MAX).map(|entry| v1::NodeWait {
-        node: entry.node.0,
-        why: why(entry).to_owned(),
-        ..Default::default()
+    let is_missing = |entry: &&RosterEntry| missing.iter().any(|it| it.node == entry.node.0);
+    let named = node.may_still_serve().filter(is_missing).take(REMOVED_SHOWN_MAX).map(|entry| {
+        v1::NodeWait { node: entry.node.0, why: why(entry).to_owned(), ..Default::default() }
     });
     named.collect()
 }

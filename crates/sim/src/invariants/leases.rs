@@ -1,5 +1,5 @@
 //! A node never serves without a change after a wait has reported it as fenced (P6). The same
-//! holds for each node that a wait for all nodes did not name.
+//! holds for every node after a wait for all nodes, also for a removed one.
 //!
 //! **Must not know:** how a lease is renewed or timed.
 
@@ -26,12 +26,10 @@ impl Leases {
 
     /// Requires the writes of a successful wait at every node that the wait claims to cover.
     fn require_everywhere(&mut self, view: View<'_>, wait: &Wait) {
-        let Some(asked) = &view.hosts[wait.at].node else { return };
         if wait.stage != Stage::Visible || !matches!(wait.scope, Scope::All | Scope::Serving) {
             return;
         }
-        let excused = Vec::from_iter(asked.may_still_serve().map(|entry| entry.node));
-        for host in view.hosts.iter().filter(|host| !excused.contains(&host.id)) {
+        for host in view.hosts {
             self.require(host.id, &wait.token);
         }
     }

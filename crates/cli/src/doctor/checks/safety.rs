@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use wire::v1::{NodeState, ReplicaOnlyCount, WriterReport};
+use wire::v1::{ReplicaOnlyCount, WriterReport};
 
-use super::{CHECK_LINKS, Check, DAY_MS, Finding, Level, Survey, is_up, is_writer, list};
+use super::{Check, DAY_MS, Finding, Level, Survey, is_up, is_writer, list};
 use crate::status::HEARD_WITHIN_MS;
 
 const BACKUP_WARNING_DAYS: u64 = 7;
@@ -40,7 +40,7 @@ fn islands(survey: &Survey) -> Vec<Finding> {
     check.or_pass("the writers that answered exchange writes".to_owned())
 }
 
-/// Finds replicas that accept no connection from a writer, and so get no control state.
+/// Finds replicas that run and have a link to a writer, but fail its calls.
 fn inbound(survey: &Survey) -> Vec<Finding> {
     let mut check = Check::new("inbound");
     let Some((writer, members)) = &survey.probes else {
@@ -49,14 +49,13 @@ fn inbound(survey: &Survey) -> Vec<Finding> {
         return check.findings;
     };
     let failed = members.iter().filter(|it| it.unreachable && !is_writer(survey, it.node));
-    // The `members` check reports the links of a replica without an address.
-    let failed = failed.filter_map(|member| survey.members.get(&member.node));
-    for entry in failed.filter(|entry| crate::status::has_address(entry)) {
-        // Without the control state, a new replica opens no stream that would show that it runs.
-        if entry.state() == NodeState::Joining || is_up(survey, entry.node) {
-            let address = &entry.grpc_address;
-            let detail = format!("node {writer} cannot reach its advertised address, {address}");
-            check.add(Level::Problem, Some(entry.node), detail, CHECK_LINKS);
+    for node in failed.map(|member| member.node) {
+        // The other checks name a replica that hangs or lacks the link.
+        let is_linked = survey.views_of(node).any(|(viewer, it)| viewer == *writer && it.connected);
+        let mut own = survey.views_of(*writer).filter(|(viewer, _)| *viewer == node);
+        if is_linked && own.any(|(_, it)| it.connected) {
+            let detail = format!("it does not answer the calls of node {writer}");
+            check.add(Level::Problem, Some(node), detail, "read the logs of both nodes");
         }
     }
     check.or_pass(format!("node {writer} reaches every running replica"))

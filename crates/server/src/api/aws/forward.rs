@@ -100,7 +100,7 @@ impl AwsHttp {
         let (parts, request_id) = (received.parts, random::uuid());
         let observation = Observation::aws(&request_id, &parts.headers);
         let answer = self.run(received, &request_id, held).instrument(observation.span()).await;
-        let (head, body) = self.respond(answer, request_id, observation, parts).into_parts();
+        let (head, body) = self.respond(answer, request_id, observation).into_parts();
         let Ok(body) = body.collect().await;
         v1::ConsoleResponse {
             status: head.status.as_u16().into(),

@@ -76,9 +76,11 @@ impl AwsHttp {
             let token = token.unwrap_or_default().to_owned();
             match finish_wait(cluster, &token, is_write()).await {
                 Ok(fenced) => {
-                    let all = fenced_header(&fenced).into_iter().chain(self.may_still_serve());
-                    let all = all.filter_map(|(name, ids)| Some((name, ids.try_into().ok()?)));
-                    all.for_each(|(name, ids)| _ = response.headers_mut().insert(name, ids));
+                    if let Some((name, ids)) = fenced_header(&fenced)
+                        && let Ok(ids) = ids.try_into()
+                    {
+                        response.headers_mut().insert(name, ids);
+                    }
                 }
                 Err(error) => {
                     let answer = self.refuse(parts, (service, error), request_id).await;

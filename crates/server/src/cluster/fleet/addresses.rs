@@ -20,40 +20,29 @@ use crate::cluster::Cluster;
 /// The pauses before each try. A new pod's name may take a while to resolve.
 const PAUSES_S: [u64; 5] = [0, 1, 4, 15, 60];
 
-/// The relation of a member to its advertised address.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Address {
-    /// No other running node has it.
-    Own,
-    /// The member does not answer there, or has no address.
-    Shared,
-    /// The member has not followed this process.
-    Unknown,
-}
-
-/// For each replica, an address and whether the replica answered there.
+/// The address at which each replica has answered.
 #[derive(Default)]
-pub(super) struct Addresses(Mutex<BTreeMap<NodeId, (String, bool)>>);
+pub(super) struct Addresses(Mutex<BTreeMap<NodeId, String>>);
 
 impl Addresses {
-    fn all(&self) -> MutexGuard<'_, BTreeMap<NodeId, (String, bool)>> {
+    fn all(&self) -> MutexGuard<'_, BTreeMap<NodeId, String>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 impl Cluster {
-    pub(crate) fn address_of(&self, member: &RosterEntry) -> Address {
-        // Raft dials every one of its members.
-        if member.role == Role::Writer {
-            return Address::Own;
-        }
-        match self.followers.addresses.all().get(&member.node) {
-            _ if !member.has_address() => Address::Shared,
-            Some((address, true)) if *address == member.grpc_address => Address::Own,
-            Some((address, false)) if *address == member.grpc_address => Address::Shared,
-            Some(_) | None => Address::Unknown,
-        }
+    /// Returns true if a member's advertised address has led to it. Raft dials every writer.
+    pub(crate) fn owns_address(&self, member: &RosterEntry) -> bool {
+        member.role == Role::Writer
+            || self.followers.addresses.all().get(&member.node) == Some(&member.grpc_address)
     }
+}
+
+/// Returns true if a member answers at its advertised address now.
+pub(crate) async fn answers_at_address(cluster: &Cluster, member: &RosterEntry) -> bool {
+    let target = cluster.target(member.node, member.grpc_address.clone());
+    let reached = timeout(cluster.control.call_timeout(), rpc::client::connect(&target)).await;
+    matches!(reached, Ok(Ok(_)))
 }
 
 /// Dials a replica that has just begun to follow this writer, unless it has answered before.
@@ -62,14 +51,10 @@ pub(super) async fn verify(cluster: Arc<Cluster>, node: NodeId) {
         sleep(Duration::from_secs(pause_s)).await;
         let rules = cluster.rules();
         let Some(entry) = rules.0.node(node).filter(|it| it.has_address()) else { return };
-        let address = entry.grpc_address.clone();
-        if cluster.followers.addresses.all().get(&node) == Some(&(address.clone(), true)) {
-            continue;
+        if !cluster.owns_address(entry) && answers_at_address(&cluster, entry).await {
+            let mut all = cluster.followers.addresses.all();
+            all.retain(|known, _| rules.0.node(*known).is_some());
+            all.insert(node, entry.grpc_address.clone());
         }
-        let target = cluster.target(node, address.clone());
-        let reached = timeout(cluster.control.call_timeout(), rpc::client::connect(&target)).await;
-        let mut all = cluster.followers.addresses.all();
-        all.retain(|known, _| rules.0.node(*known).is_some());
-        all.insert(node, (address, matches!(reached, Ok(Ok(_)))));
     }
 }

@@ -8,7 +8,7 @@ mod service;
 mod tunnel;
 
 pub(crate) use self::{
-    addresses::Address,
+    addresses::answers_at_address,
     followers::{Followers, publish},
     service::FleetCalls,
 };

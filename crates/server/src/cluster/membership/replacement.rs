@@ -6,7 +6,7 @@ use std::{
     time::Duration,
 };
 
-use node::{Fence, Input, NodeState, Role, RosterEntry};
+use node::{Fence, Input, NodeState, Role};
 use rpc::{
     client::{ServerName, Target, connect},
     v1::peer_client::PeerClient,
@@ -16,7 +16,7 @@ use wire::v1::{self, control_command::Command};
 
 use super::{MembershipError, departure, fence, removal, unshared};
 use crate::{
-    cluster::{Cluster, control, fleet::Address},
+    cluster::{Cluster, control, fleet},
     engine::handle::Core,
     runtime::shutdown::Stop,
 };
@@ -25,7 +25,8 @@ use crate::{
 const ASK_SEEDS_EVERY: Duration = Duration::from_secs(2);
 const STRANDED_CHECK_EVERY: Duration = Duration::from_secs(1);
 
-/// Removes the offline member whose address an empty node of the same role has taken.
+/// Removes the offline member whose address an empty node of the same role has taken. That member
+/// may still run at another site, so it does not count as stopped.
 ///
 /// # Errors
 /// When a live member of that role has the address, a replica claims a writer's address, only
@@ -40,12 +41,19 @@ pub async fn retire_predecessor(
         let (entry, node) = (&member.entry, member.entry.node.0);
         if entry.grpc_address != address
             || entry.state == NodeState::Removed
-            || cluster.address_of(entry) == Address::Shared
+            || !cluster.owns_address(entry)
         {
             continue;
         }
         // A replica chooses its own address, and must not block a writer's replacement with it.
         if role == Role::Writer && entry.role == Role::Replica {
+            continue;
+        }
+        // Replicas at different sites may have the same private address.
+        if (role, entry.role) == (Role::Replica, Role::Replica)
+            && member.connected
+            && fleet::answers_at_address(cluster, entry).await
+        {
             continue;
         }
         if member.connected || node == cluster.local.node || entry.role != role {
@@ -57,27 +65,8 @@ pub async fn retire_predecessor(
         if role == Role::Writer {
             unshared::check(cluster, entry.node).await.map_err(|error| error.to_string())?;
         }
-        let has_lease = cluster.rules().0.lease(entry.node).promised_ms > 0;
-        if role == Role::Replica && !has_lease && cluster.address_of(entry) == Address::Own {
-            // Without a lease, its address is the only evidence that it has stopped.
-            departure::note_stopped(cluster, node).await.map_err(|error| error.to_string())?;
-        } else {
-            remove(cluster, node).await?;
-        }
+        remove(cluster, node).await?;
         tracing::warn!(node, address, "removed a member: an empty node has taken its address");
-    }
-    let rules = cluster.rules();
-    // A writer that has lost its address may still renew leases over its open streams. A restored
-    // cluster may use the old cluster's addresses in another network.
-    let is_replaced = |it: &&RosterEntry| {
-        it.role == Role::Replica
-            && it.grpc_address == address
-            && cluster.address_of(it) == Address::Own
-            && !it.predates_restore()
-    };
-    let evicted = rules.0.may_still_serve().find(is_replaced);
-    if let Some(entry) = evicted {
-        departure::note_stopped(cluster, entry.node.0).await.map_err(|error| error.to_string())?;
     }
     Ok(())
 }

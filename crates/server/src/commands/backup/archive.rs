@@ -16,12 +16,9 @@ use serde_json::{Value, json};
 
 pub(super) use self::growth::Logs;
 use self::{replay::Replayed, timeline::Place};
-use super::{Error, Saved, first_node::check_keys, progress::say};
+use super::{Error, Saved, progress::say};
 use crate::{
-    cluster::{
-        archive::{chain::Chain, folder},
-        keys,
-    },
+    cluster::archive::{chain::Chain, folder},
     config::BucketFlags,
     crypto::pki::KeyEncryptionKey,
 };
@@ -41,9 +38,6 @@ pub(super) struct Options {
     /// Restore despite missing or damaged segments. The revocations in and after them are lost.
     #[arg(long, requires = "archive")]
     accept_gaps: bool,
-    /// Do not end all sessions. A session whose revocation was not archived then works again.
-    #[arg(long, requires = "archive")]
-    keep_sessions: bool,
 }
 
 /// The faults that a restore has found.
@@ -88,8 +82,7 @@ pub(super) async fn roll_forward(
     for chain in &mut chains {
         chain.read_head().await?;
     }
-    let Replayed { mut saved, transactions, took } =
-        replay::run(start, &chains, &mut faults).await?;
+    let Replayed { saved, transactions, took } = replay::run(start, &chains, &mut faults).await?;
     let Faults { warnings, gaps } = faults;
     if !gaps.is_empty() && !options.accept_gaps {
         return Err(Error::Unrestorable(format!(
@@ -101,15 +94,10 @@ pub(super) async fn roll_forward(
     let (ends, mut json) = describe_ends(&chains, &saved.control);
     let mut text = format!("applied {transactions} transactions of timeline {name}\n{ends}");
     text.extend(gaps.iter().map(|gap| format!("accepted gap: {gap}\n")));
-    let kek = check_keys(&saved.control, keks)?;
-    let sessions_ended = !options.keep_sessions && keys::end_sessions(&mut saved.control, kek);
-    text +=
-        if sessions_ended { "the restore ends all sessions\n" } else { "sessions stay valid\n" };
     for (key, value) in [
         ("timeline", json!(name)),
         ("transactions", json!(transactions)),
         ("replay_ms", json!(took.as_millis())),
-        ("sessions_ended", json!(sessions_ended)),
         ("warnings", json!(warnings)),
         ("gaps", json!(gaps)),
     ] {

@@ -30,6 +30,7 @@ use crate::{
         backup::file::{PARTIAL, parent, sync_parent},
         bootstrap::store_identity,
         control::Rules,
+        keys,
         raft::offline,
     },
     config::{self, Role},
@@ -41,7 +42,7 @@ use crate::{
 /// The node's address until it starts and announces the real one.
 const NO_ADDRESS: &str = "unannounced";
 const CONFIRM_STEP: &str = "5. stop the old nodes, and run `writ node confirm-old-stopped`; until \
-    then, waits name these:\n";
+    then, these make waits fail:\n";
 
 /// Refuses a directory that has content. A new volume's `lost+found` does not count, nor does
 /// the marker of a node that was waiting for its seeds.
@@ -67,10 +68,12 @@ pub(super) fn check_keys<'a>(
 
 /// Writes the directory, and returns instructions for the operator and their values as JSON.
 pub(super) async fn create(
-    Saved { control, identity }: Saved,
+    Saved { mut control, identity }: Saved,
     keks: &[KeyEncryptionKey],
-    Target { data_dir, kek_file, region, old_nodes_stopped, archive: _ }: &Target,
+    target: &Target,
 ) -> Result<(String, Value), Error> {
+    let Target { data_dir, kek_file, region, old_nodes_stopped, keep_sessions, archive: _ } =
+        target;
     let kek = check_keys(&control, keks)?;
     if control.rotation().kek.next.is_some() {
         say(&format!(
@@ -78,6 +81,10 @@ pub(super) async fn create(
             kek.id()
         ));
     }
+    // Any source may lack a revocation of sessions.
+    let sessions_ended = !keep_sessions && keys::end_sessions(&mut control, kek);
+    let sessions =
+        if sessions_ended { "the restore ends all sessions" } else { "sessions stay valid" };
     let (local, mut control) = enroll(control, &identity, kek, region)?;
     if *old_nodes_stopped {
         control.confirm_old_stopped();
@@ -109,7 +116,7 @@ pub(super) async fn create(
     let (node, ca) = (local.node, data_dir.join("ca.pem"));
     let (data_dir, kek_file, ca) = (data_dir.display(), kek_file.display(), ca.display());
     let text = format!(
-        "prepared node {node}; next steps:\n\
+        "{sessions}\nprepared node {node}; next steps:\n\
          1. keep clients away from the old nodes\n\
          2. run `writ server --data-dir {data_dir} --kek-file {kek_file} --region {region}`\n\
          3. give gRPC clients and context files the new CA certificate, `{ca}`\n\
@@ -117,7 +124,7 @@ pub(super) async fn create(
     );
     let json = json!({
         "node": node, "region": region, "data_dir": data_dir.to_string(), "ca_file": ca.to_string(),
-        "may_still_serve": unconfirmed,
+        "may_still_serve": unconfirmed, "sessions_ended": sessions_ended,
     });
     Ok((text, json))
 }

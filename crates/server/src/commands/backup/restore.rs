@@ -39,10 +39,11 @@ pub(super) async fn from_survivors(paths: &[PathBuf], target: &Target) -> Result
 
 /// Restores into a temporary directory, and loads that directory as a starting node would.
 pub(super) async fn rehearse(rehearsal: Rehearsal) -> Result<Report, Error> {
-    let Rehearsal { file, kek_file, max_age, output: _, archive } = rehearsal;
+    let Rehearsal { file, kek_file, max_age, output: _, keep_sessions, archive } = rehearsal;
     let directory = tempfile::tempdir().map_err(io_error("write in", &std::env::temp_dir()))?;
     let (data_dir, region) = (directory.path().join("node"), NodeConfig::default().region);
-    let target = Target { data_dir, kek_file, region, old_nodes_stopped: false, archive };
+    let target =
+        Target { data_dir, kek_file, region, old_nodes_stopped: false, keep_sessions, archive };
     let keks = begin(&target)?;
     let (saved, mut source, logs) = load(file.as_deref(), &target, &keks).await?;
     check_age(&mut source.1, logs.restored_ms(), max_age)?;

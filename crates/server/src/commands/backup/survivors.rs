@@ -102,12 +102,6 @@ pub(super) async fn merge(
     if survivors.iter().all(|survivor| survivor.local.role == Role::Replica) {
         control.limit_stable_to(identity.state().vector());
     }
-    if control.omits_replicas() {
-        say(
-            "warning: this data does not list the other read replicas, so no wait will name them; \
-             stop all replicas of the old cluster",
-        );
-    }
     for node in control.present().map(|member| member.node.0) {
         if !survivors.iter().any(|survivor| survivor.local.node == node) {
             say(&format!("warning: node {node} is not included; writes that only it had are lost"));

@@ -22,10 +22,6 @@ use crate::{
 /// How long an answer waits until all that it was read from has propagated, where the endpoint's
 /// prefix asks for it.
 const READ_PROPAGATES_WITHIN: Duration = Duration::from_secs(5);
-/// How long a write waits until it has propagated, where the endpoint's prefix asks for it.
-const PROPAGATE_WITHIN: Duration = Duration::from_secs(10);
-/// Both waits outlast the profile's lease by this much, so that they can fence a replica.
-const AFTER_LEASE: Duration = Duration::from_secs(3);
 const NOT_EVERYWHERE: &str = "not every serving node has the state of this answer";
 
 /// Lets an answer leave, refusals included, once every serving node has the state that it was read
@@ -111,7 +107,7 @@ async fn visible(
     token: &str,
     done: &str,
 ) -> Result<Vec<NodeId>, Refused> {
-    let why = match wait(cluster, scope, token, PROPAGATE_WITHIN).await {
+    let why = match wait(cluster, scope, token, waits::TIMEOUT).await {
         Ok(Ok(fenced)) => return Ok(fenced),
         Ok(Err(missing)) => missing.why,
         // INVARIANT: a write that was made never gets a 5xx, because SDKs would repeat it.
@@ -140,8 +136,7 @@ async fn wait(
     let started = Instant::now();
     let vector = cluster.core.peek(|node| node.open_token(token))?;
     let vector = vector.map_err(|error| ApiError::service_unavailable(error.to_string()))?;
-    let lease_ms = cluster.rules().0.lease_ms();
-    let timeout = timeout.max(Duration::from_millis(lease_ms) + AFTER_LEASE);
+    let timeout = waits::outlasting_lease(cluster, timeout);
     let stage = Stage::Visible;
     let wait = cluster.core.wait(WaitRequest { token: vector, scope, stage, timeout }).await?;
     let outcome = cluster.core.unless_closing(wait.outcome).await?.map_err(|_| Stopping)?;
@@ -164,7 +159,7 @@ pub(super) async fn confirmed(cluster: &Cluster, token: &str) -> Result<(), Refu
     let verdict = async {
         let writes = cluster.core.peek(|node| node.writes_of(token)).ok()?.ok()?;
         let Some(&write) = writes.first() else { return Some(NameVerdict::Confirmed) };
-        name_claims::decided(cluster, &NamesOf::Write(write), PROPAGATE_WITHIN).await.ok()
+        name_claims::decided(cluster, &NamesOf::Write(write), waits::TIMEOUT).await.ok()
     };
     let verdict = cluster.core.unless_closing(verdict).await.ok().flatten();
     let verdict = verdict.unwrap_or(NameVerdict::Provisional);
