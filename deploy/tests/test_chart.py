@@ -475,6 +475,10 @@ def test_values_reused_from_the_release_change_only_the_version_and_tls(chart, r
             if each["kind"] in ("StatefulSet", "Deployment"):
                 node = pod(each)["containers"][0]
                 node["env"] = [it for it in node["env"] if not it["name"].startswith(own)]
+                # These fields only take machines and pods out of the spread's count.
+                for rule in pod(each)["topologySpreadConstraints"]:
+                    rule.pop("nodeTaintsPolicy", None)
+                    rule.pop("matchLabelKeys", None)
     assert before.keys() == after.keys()
     for name, old in before.items():
         spec = json.loads(json.dumps(old.get("spec")).replace(RELEASED_VERSION, VERSION))
