@@ -120,12 +120,11 @@ impl ControlState {
         Ok(self)
     }
 
-    /// Adds one entry for all the replicas that a replica's own view omits.
+    /// Adds one entry for all the replicas that a replica's own view omits. That view does not even
+    /// show whether there are any.
     fn stand_in_for_unlisted(&mut self) {
-        let mut assigned = (1..self.next_node).map(NodeId);
-        let unlisted = assigned.rfind(|node| self.node(*node).is_none());
-        let viewer = self.viewer.and_then(|viewer| self.node(viewer));
-        if let Some((node, viewer)) = unlisted.zip(viewer) {
+        if let Some(viewer) = self.viewer.and_then(|viewer| self.node(viewer)) {
+            let node = self.next_node();
             let entry = RosterEntry {
                 node,
                 state: NodeState::Active,
