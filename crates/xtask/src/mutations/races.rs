@@ -11,7 +11,7 @@ pub(super) const MUTATIONS: &[Mutation] = &[
         file: DECLARED,
         from: "needs(Marker::FreedName(account, id, name))",
         to: "needs_id(None)",
-        caught_by: CLOSED,
+        caught_by: "-p identity --test it race::histories_that_once_widened",
     },
     Mutation {
         name: "a deletion does not depend on the removal of a boundary or a profile's role",
