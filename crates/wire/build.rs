@@ -31,7 +31,12 @@ fn main() -> Result<(), Box<dyn Error>> {
         ".writ.v1.SessionClaims",
         ".writ.v1.SignedHttpRequest",
     ]);
-    config.btree_map([".writ.v1.PlanRelation", ".writ.v1.PlanRequest", ".writ.v1.Subscribe"]);
+    config.btree_map([
+        ".writ.v1.PlanRelation",
+        ".writ.v1.PlanRequest",
+        ".writ.v1.SignedPositions",
+        ".writ.v1.Subscribe",
+    ]);
     config.type_attribute(".writ.v1.ImportResult", "#[derive(Eq)]");
     config.compile_fds(descriptors)?;
     Ok(())

@@ -60,7 +60,7 @@ pub(crate) fn check_requirements(scenario: &Scenario, namespaces: bool) -> Resul
     for (needed, program, package) in [
         (namespaces, "ip", "iproute2"),
         (namespaces, "nft", "nftables"),
-        (has(Fault::NarrowWriter), "tc", "iproute2"),
+        (scenario.faults().any(Fault::narrows_link), "tc", "iproute2"),
         (has(Fault::FreezeAll), "fsfreeze", "util-linux"),
         (disks, "mkfs.ext4", "e2fsprogs"),
         (disks, "xfs_io", "xfsprogs"),

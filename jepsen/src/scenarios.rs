@@ -46,6 +46,21 @@ pub(crate) const SCENARIOS: &[Scenario] = &[
         &[&[NarrowWriter], &[NarrowReplica]],
     ),
     Scenario::new(
+        "large-transactions",
+        "A writer behind a narrow link gets one transaction of 500 kB",
+        &[&[NarrowLarge]],
+    ),
+    Scenario::new(
+        "greedy-client",
+        "Another account takes every connection that a writer gives it",
+        &[&[GreedyClient]],
+    ),
+    Scenario::new(
+        "copied-replica",
+        "A copy of a replica's directory starts, and the original is cut off",
+        &[&[CopyReplica]],
+    ),
+    Scenario::new(
         "ordinary-work",
         "Administrators work and change each other, during a partition or a delay",
         &[&[DropHalves], &[Delay]],
@@ -151,15 +166,11 @@ pub(crate) const SCENARIOS: &[Scenario] = &[
             &[RevokeSessions, BucketOutage, LoseAllDisks],
         ],
     ),
-    Scenario::new(
-        "mixed",
-        "Every fault but operator steps, some overlapping, with short leases",
-        MIXED,
-    )
-    .with(LEASES)
-    .with_work()
-    .with_removals()
-    .with_models(),
+    Scenario::new("mixed", "Most faults, some overlapping, with short leases", MIXED)
+        .with(LEASES)
+        .with_work()
+        .with_removals()
+        .with_models(),
 ];
 
 /// `--all` leaves it out, because it only combines two other scenarios.

@@ -3,8 +3,6 @@
 //! **Invariants.** `create` prints only the key, or the JSON that holds it, on standard output.
 //! No error repeats a key.
 
-use std::time::Duration;
-
 use clap::Subcommand;
 use model::{Timestamp, UniqueId};
 use rpc::json::to_value;
@@ -14,13 +12,11 @@ use wire::v1;
 
 use crate::{
     Common, Environment, Error, Exit, Output, arguments, duration,
+    names::is_denial,
     options::Format,
     session::{Connection, Prefer, Session, request},
     table, wait,
 };
-
-/// How long `create` and `revoke` wait for the change to reach the other nodes.
-const PROPAGATE_WITHIN: Duration = Duration::from_secs(10);
 
 /// `writ api-key`.
 #[derive(Clone, Debug, Subcommand)]
@@ -92,8 +88,7 @@ pub(crate) async fn run(
             let reply = connect(&common).await?.create_api_key(request(message)).await;
             let reply = reply.map_err(Error::Refused)?.into_inner();
             output.show(format, format!("{}\n", reply.secret), || to_value(&reply))?;
-            propagate(reply.consistency_token, common, environment, output).await?;
-            Ok(Exit::Ok)
+            propagate_if_allowed(&reply.consistency_token, common, environment, output).await
         }
         Command::List { user, output: format, common } => {
             let keys = list(&mut connect(&common).await?, user).await?;
@@ -123,6 +118,24 @@ pub(crate) async fn propagate(
     report_wait(result, &token, output)
 }
 
+/// As [`propagate`], but a caller that may not wait only learns that the change is saved.
+pub(crate) async fn propagate_if_allowed(
+    token: &str,
+    common: Common,
+    environment: &Environment,
+    output: &mut Output<'_>,
+) -> Result<Exit, Error> {
+    let result = wait_for_all(token, common, environment, output).await;
+    if result.as_ref().is_err_and(is_denial) {
+        return report_no_wait(output);
+    }
+    report_wait(result, token, output)
+}
+
+pub(crate) fn report_no_wait(output: &mut Output<'_>) -> Result<Exit, Error> {
+    output.progress("the change is saved; other nodes may not have it yet\n").map(|()| Exit::Ok)
+}
+
 /// Waits for every node. It prints only the removed nodes that made it fail.
 pub(crate) async fn wait_for_all(
     token: &str,
@@ -134,7 +147,7 @@ pub(crate) async fn wait_for_all(
         token: vec![token.to_owned()],
         scope: "all".to_owned(),
         stage: arguments::Stage::Visible,
-        timeout: PROPAGATE_WITHIN,
+        timeout: None,
         output: Format::Table,
         common,
     };

@@ -61,9 +61,9 @@ pub struct Wait {
     /// The stage that the writes must reach.
     #[arg(long, default_value = "visible")]
     pub stage: Stage,
-    /// How long to wait, such as 500ms, 10s or 5m.
-    #[arg(long, default_value = "10s", value_parser = duration::parse)]
-    pub timeout: Duration,
+    /// How long to wait, such as 500ms or 5m. The default is 10s, or 3s more than the lease.
+    #[arg(long, value_parser = duration::parse)]
+    pub timeout: Option<Duration>,
     /// The output format.
     #[arg(short, long, default_value = "table")]
     pub output: Format,

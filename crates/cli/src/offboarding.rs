@@ -46,8 +46,9 @@ pub enum Role {
 #[derive(Clone, Debug, Args)]
 pub struct Options {
     /// How long to wait for every node. The command then exits with 3, and the change stays saved.
-    #[arg(long, default_value = "10s", value_parser = duration::parse)]
-    timeout: Duration,
+    /// The default is that of `writ wait`.
+    #[arg(long, value_parser = duration::parse)]
+    timeout: Option<Duration>,
     /// The output format.
     #[arg(short, long, default_value = "table")]
     output: Format,
@@ -126,7 +127,9 @@ async fn wait_for_archive(
         consistency_token: change.consistency_token.clone(),
         scope: "quorum".to_owned(),
         stage: v1::Stage::Archived.into(),
-        timeout_ms: change.timeout_ms.min(WAIT_MS_MAX),
+        timeout_ms: Some(change.timeout_ms)
+            .filter(|ms| (1..WAIT_MS_MAX).contains(ms))
+            .unwrap_or(WAIT_MS_MAX),
     };
     let is_archived = wait::wait(connection, &message, output).await.is_ok_and(|it| it.archived);
     if !is_archived {
@@ -158,7 +161,7 @@ impl Report {
             consistency_token,
             scope: "all".to_owned(),
             stage: v1::Stage::Visible.into(),
-            timeout_ms: duration::to_ms(options.timeout),
+            timeout_ms: options.timeout.map_or(0, duration::to_ms),
         };
         let outcome = match wait::wait(connection.clone(), &message, output).await {
             Ok(outcome) => outcome,

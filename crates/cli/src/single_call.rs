@@ -14,9 +14,8 @@ use wire::Message;
 
 use crate::{
     Common, Environment, Error, Exit, Output,
-    api_key::{report_wait, wait_for_all},
+    api_key::{propagate_if_allowed, report_no_wait},
     login::endpoint::Endpoint,
-    names::is_denial,
     options::Format,
     session::{Prefer, Session, request},
 };
@@ -77,13 +76,9 @@ impl Options {
         environment: &Environment,
         output: &mut Output<'_>,
     ) -> Result<Exit, Error> {
-        if self.login(environment)?.is_none() {
-            let result = wait_for_all(token, self.common, environment, output).await;
-            if !result.as_ref().is_err_and(is_denial) {
-                return report_wait(result, token, output);
-            }
+        if self.login(environment)?.is_some() {
+            return report_no_wait(output);
         }
-        output.progress("the change is saved; other nodes may not have it yet\n")?;
-        Ok(Exit::Ok)
+        propagate_if_allowed(token, self.common, environment, output).await
     }
 }

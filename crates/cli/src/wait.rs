@@ -34,6 +34,8 @@ use crate::{
 /// The start of each line about a removed node that no lease stops.
 pub(crate) const SERVING: &str = "may still serve";
 
+/// The node chooses the default timeout by its profile's lease. This is that of the longest one.
+const DEFAULT_WAIT_MAX: Duration = Duration::from_secs(63);
 /// The most nodes at which the command waits at the same time.
 const AT_ONCE_MAX: usize = 16;
 
@@ -76,7 +78,7 @@ async fn ask(
         consistency_token: arguments.token.join(","),
         scope: arguments.scope.clone(),
         stage: stage(arguments.stage).into(),
-        timeout_ms: duration::to_ms(arguments.timeout),
+        timeout_ms: arguments.timeout.map_or(0, duration::to_ms),
     };
     if !arguments.token.is_empty() {
         let connection = session.connect_any(&arguments.common, Prefer::Writers).await?;
@@ -269,8 +271,9 @@ async fn follow(
     let mut client = PropagationClient::new(connection);
     let mut request = tonic::Request::new(message.clone());
     // The node ends the wait itself; this ends it if the node does not.
-    let within = Duration::from_millis(u64::from(message.timeout_ms)) + CALL_WITHIN;
-    request.set_timeout(within);
+    let asked = Duration::from_millis(u64::from(message.timeout_ms));
+    request.set_timeout(asked + CALL_WITHIN);
+    let within = if asked.is_zero() { DEFAULT_WAIT_MAX } else { asked } + CALL_WITHIN;
     let deadline = tokio::time::Instant::now() + within;
     let stream = client.wait_for_propagation(request).await.map_err(Error::Refused)?;
     let mut stream = stream.into_inner();

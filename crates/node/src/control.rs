@@ -26,6 +26,7 @@ mod profile;
 mod proposal;
 mod restore;
 mod roster;
+mod take_over;
 mod view;
 
 use std::{
@@ -166,6 +167,7 @@ impl ControlState {
             Some(C::SetProfile(set)) => self.set_profile(set.profile.as_ref()),
             Some(C::AdoptProfile(profile)) => self.adopt_profile(profile),
             Some(C::NoteStopped(note)) => self.note_stopped(NodeId(note.node)),
+            Some(C::TakeOver(take)) => self.take_over(take),
             Some(C::Prune(prune)) => self.prune(prune),
             Some(C::AdvanceBarrier(advance)) => self.advance_barrier(advance),
         }

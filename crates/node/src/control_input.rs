@@ -67,6 +67,8 @@ impl Node {
         let mut out = self.perform(now, effects);
         if self.control.is_removed(self.me) {
             out.extend(self.fence(Fence::Removed));
+        } else if self.is_superseded(self.me, self.incarnation) {
+            out.extend(self.fence(Fence::Superseded));
         }
         out
     }

@@ -7,11 +7,11 @@
 
 use std::sync::Arc;
 
-use crdt::NodeId;
+use crdt::{Dot, NodeId};
 use identity::Features;
 use replication::{
-    AskKept, Compare, Digest, Fetch, FleetNews, Frame, Heartbeat, Hello, Item, Kept, Part, Piece,
-    Progress, Snapshot, Subscribe,
+    AskKept, Compare, Digest, Fetch, FleetNews, Frame, Heartbeat, Hello, Incarnation, Item, Kept,
+    Part, Piece, Prefix, Progress, Slice, Snapshot, Subscribe,
 };
 use thiserror::Error;
 use wire::{
@@ -37,12 +37,19 @@ pub struct Received {
     bytes: usize,
     /// The part of a heartbeat that only replicas read.
     pub(crate) news: Option<FleetNews>,
+    pub(crate) position: Option<Box<v1::SignedPosition>>,
 }
 
 impl From<v1::Frame> for Received {
-    fn from(frame: v1::Frame) -> Self {
+    fn from(mut frame: v1::Frame) -> Self {
         let bytes = frame.encoded_len();
-        Self { news: fleet_news(&frame), frame: from_message(frame), bytes }
+        let position = match &mut frame.frame {
+            Some(
+                F::Hello(v1::Hello { position, .. }) | F::Heartbeat(v1::Heartbeat { position, .. }),
+            ) => position.take().map(Box::new),
+            Some(_) | None => None,
+        };
+        Self { news: fleet_news(&frame), frame: from_message(frame), bytes, position }
     }
 }
 
@@ -68,18 +75,20 @@ pub(crate) fn to_message(
     news: FleetNews,
 ) -> v1::Frame {
     let frame = match frame {
-        Frame::Hello(Hello { cluster_id, node, epoch }) => {
-            let feature_level = features.level;
-            F::Hello(v1::Hello { cluster_id, node: node.0, epoch, feature_level })
-        }
-        Frame::Subscribe(Subscribe { have, exclude, generation, newest_hash, other_hashes }) => {
-            F::Subscribe(v1::Subscribe {
-                have: Some(encode_vector(&have)),
-                exclude: exclude.into_iter().map(|node| node.0).collect(),
-                generation,
-                newest_hash,
-                other_hashes: other_hashes.into_iter().map(|(node, hash)| (node.0, hash)).collect(),
+        Frame::Hello(Hello { cluster_id, node, epoch, incarnation, takes_slices }) => {
+            F::Hello(v1::Hello {
+                cluster_id,
+                node: node.0,
+                epoch,
+                feature_level: features.level,
+                incarnation: incarnation.0,
+                takes_slices,
+                position: None,
             })
+        }
+        Frame::Subscribe(subscribe) => F::Subscribe(subscribe_message(subscribe)),
+        Frame::Slice(Slice { after, length, bytes }) => {
+            F::Slice(v1::Slice { after: Some(prefix_message(after)), length, bytes })
         }
         Frame::Forked { is_confirmed } => F::Forked(v1::Forked { is_confirmed }),
         Frame::Batch(batch) => F::Batch(v1::Batch {
@@ -114,6 +123,26 @@ pub(crate) fn to_message(
     v1::Frame { frame: Some(frame) }
 }
 
+fn subscribe_message(subscribe: Subscribe) -> v1::Subscribe {
+    let Subscribe { have, exclude, generation, newest_hash, other_hashes, prefixes } = subscribe;
+    v1::Subscribe {
+        have: Some(encode_vector(&have)),
+        exclude: exclude.into_iter().map(|node| node.0).collect(),
+        generation,
+        newest_hash,
+        other_hashes: other_hashes.into_iter().map(|(node, hash)| (node.0, hash)).collect(),
+        prefixes: prefixes.into_iter().map(prefix_message).collect(),
+    }
+}
+
+fn prefix_message(Prefix { dot, hash, bytes }: Prefix) -> v1::Prefix {
+    v1::Prefix { origin: dot.actor.0, seq: dot.counter, hash, bytes }
+}
+
+fn prefix_of(v1::Prefix { origin, seq, hash, bytes }: v1::Prefix) -> Prefix {
+    Prefix { dot: Dot::new(NodeId(origin), seq), hash, bytes }
+}
+
 fn heartbeat_message(heartbeat: Heartbeat, news: FleetNews) -> v1::Heartbeat {
     let Heartbeat {
         progress,
@@ -127,6 +156,7 @@ fn heartbeat_message(heartbeat: Heartbeat, news: FleetNews) -> v1::Heartbeat {
         echo_ms,
         wanted,
         checkpoints,
+        prefixes,
     } = heartbeat;
     let message = |(node, progress): (NodeId, Progress)| {
         let message = progress_message(node, &progress, silent_ms.get(&node).copied());
@@ -144,11 +174,13 @@ fn heartbeat_message(heartbeat: Heartbeat, news: FleetNews) -> v1::Heartbeat {
         wanted: Some(v1::NodeSet { nodes: wanted.iter().map(|id| id.0).collect() }),
         shared_epoch: news.shared_epoch,
         pace_ms: news.pace_ms,
+        prefixes: prefixes.into_iter().map(prefix_message).collect(),
+        position: None,
     }
 }
 
 fn progress_message(node: NodeId, progress: &Progress, silent_ms: Option<u64>) -> v1::NodeProgress {
-    let Progress { received, durable, visible, epoch } = progress;
+    let Progress { received, durable, visible, epoch, incarnation } = progress;
     v1::NodeProgress {
         node: node.0,
         received: Some(encode_vector(received)),
@@ -157,6 +189,7 @@ fn progress_message(node: NodeId, progress: &Progress, silent_ms: Option<u64>) -
         epoch: *epoch,
         silent_ms,
         age_ms: None,
+        incarnation: incarnation.0,
     }
 }
 
@@ -168,18 +201,29 @@ fn digest_message(Digest { at, collected, total }: Digest) -> v1::Digest {
 fn from_message(frame: v1::Frame) -> Result<Option<Frame<Item<Transaction>>>, FrameError> {
     let Some(frame) = frame.frame else { return Ok(None) };
     Ok(Some(match frame {
-        F::Hello(v1::Hello { cluster_id, node, epoch, feature_level: _ }) => {
-            Frame::Hello(Hello { cluster_id, node: NodeId(node), epoch })
+        F::Hello(v1::Hello { cluster_id, node, epoch, incarnation, takes_slices, .. }) => {
+            let (node, incarnation) = (NodeId(node), Incarnation(incarnation));
+            Frame::Hello(Hello { cluster_id, node, epoch, incarnation, takes_slices })
         }
-        F::Subscribe(v1::Subscribe { have, exclude, generation, newest_hash, other_hashes }) => {
-            Frame::Subscribe(Subscribe {
-                have: decode_vector(&have.ok_or(FrameError::Field("have"))?),
-                exclude: exclude.into_iter().map(NodeId).collect(),
-                generation,
-                newest_hash,
-                other_hashes: other_hashes.into_iter().map(|(id, it)| (NodeId(id), it)).collect(),
-            })
+        F::Slice(v1::Slice { after, length, bytes }) => {
+            let after = prefix_of(after.ok_or(FrameError::Field("after"))?);
+            Frame::Slice(Slice { after, length, bytes })
         }
+        F::Subscribe(v1::Subscribe {
+            have,
+            exclude,
+            generation,
+            newest_hash,
+            other_hashes,
+            prefixes,
+        }) => Frame::Subscribe(Subscribe {
+            have: decode_vector(&have.ok_or(FrameError::Field("have"))?),
+            exclude: exclude.into_iter().map(NodeId).collect(),
+            generation,
+            newest_hash,
+            other_hashes: other_hashes.into_iter().map(|(id, it)| (NodeId(id), it)).collect(),
+            prefixes: prefixes.into_iter().map(prefix_of).collect(),
+        }),
         F::Forked(v1::Forked { is_confirmed }) => Frame::Forked { is_confirmed },
         F::Batch(v1::Batch { transactions }) => {
             Frame::Batch(transactions.into_iter().map(item).collect::<Result<_, _>>()?)
@@ -235,6 +279,8 @@ fn heartbeat_of(message: v1::Heartbeat) -> Result<Heartbeat, FrameError> {
         checkpoints,
         shared_epoch: _,
         pace_ms: _,
+        prefixes,
+        position: _,
     } = message;
     let silent_ms = progress.iter().filter_map(|p| Some((NodeId(p.node), p.silent_ms?)));
     let age_ms = progress.iter().filter_map(|p| Some((NodeId(p.node), p.age_ms?)));
@@ -250,18 +296,20 @@ fn heartbeat_of(message: v1::Heartbeat) -> Result<Heartbeat, FrameError> {
         probe_ms,
         echo_ms,
         wanted: wanted.unwrap_or_default().nodes.into_iter().map(NodeId).collect(),
+        prefixes: prefixes.into_iter().map(prefix_of).collect(),
     })
 }
 
 fn progress_of(message: &v1::NodeProgress) -> (NodeId, Progress) {
     let vector =
         |vector: &Option<v1::VersionVector>| vector.as_ref().map(decode_vector).unwrap_or_default();
-    let v1::NodeProgress { node, received, durable, visible, epoch, .. } = message;
+    let v1::NodeProgress { node, received, durable, visible, epoch, incarnation, .. } = message;
     let progress = Progress {
         received: vector(received),
         durable: vector(durable),
         visible: vector(visible),
         epoch: *epoch,
+        incarnation: Incarnation(*incarnation),
     };
     (NodeId(*node), progress)
 }

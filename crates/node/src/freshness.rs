@@ -72,6 +72,9 @@ pub enum Stale {
     /// The node has restarted, and lacks writes of a writer that it can reach.
     #[error("this node has restarted, and is catching up with the writers")]
     CatchingUp,
+    /// A replica has proved that this writer had writes of other writers that it now lacks.
+    #[error("this writer's data went back in time, and no writer has returned the lost writes")]
+    RolledBack,
 }
 
 impl Node {
@@ -123,6 +126,9 @@ impl Node {
         self.check_lease(now)?;
         if self.freshness.is_catching_up {
             return Err(Stale::CatchingUp);
+        }
+        if self.lacks_proven_writes() {
+            return Err(Stale::RolledBack);
         }
         match self.static_limit_ms() {
             Some(limit_ms) if self.level_age_ms(now) > limit_ms => {
@@ -176,7 +182,8 @@ impl Node {
 
     /// Returns the peers whose leases this writer renews. An emergency adds none.
     pub(crate) fn echoes(&self, now: Timestamp) -> Echoes {
-        if self.fence.is_some() || self.freshness.is_catching_up {
+        let is_behind = self.freshness.is_catching_up || self.lacks_proven_writes();
+        if self.fence.is_some() || is_behind || !self.acts_as_node() {
             Echoes::None
         } else if self.check_lease(now).is_err() {
             Echoes::Writers
@@ -194,6 +201,7 @@ impl Node {
         self.replication.set_freshness_bound(self.bound_ms().or(probes.then_some(u64::MAX)));
         self.replication.set_renewals(roster::renewals(control, self.me));
         self.replication.set_leases(roster::leases(control));
+        self.replication.set_incarnations(roster::incarnations(control, self.incarnation));
         let replicas = control.stopped().map(|entry| entry.node);
         self.replication.set_stopped(replicas.chain(control.stopped_writers().clone()).collect());
     }

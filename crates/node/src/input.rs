@@ -188,6 +188,13 @@ pub enum Input {
     Survey,
     /// A restarted node has the writes of every writer that it can reach.
     CaughtUp,
+    /// The cluster has answered this process's claim to the node, or cannot answer.
+    Claimed(crate::Claim),
+    /// A writer says that another incarnation has taken this one's place.
+    Superseded {
+        /// The writer.
+        by: NodeId,
+    },
     /// The operator suspends this node's freshness limits.
     ServeStale {
         /// The end of the emergency. A past time ends it at once, and lets the node promise its
@@ -413,14 +420,20 @@ pub enum Fence {
     /// This read replica has transactions that the writers have lost.
     #[error("the writers went back in time, and lack writes that this replica has")]
     Forked,
+    /// A read replica has shown a position of this writer that this writer has lost.
+    #[error("a read replica has proved that this writer's data went back in time")]
+    RolledBack,
+    /// Raft has recorded another incarnation of this node.
+    #[error("a copy of this node's data directory has taken its place")]
+    Superseded,
 }
 
 impl From<Fence> for Refusal {
     fn from(fence: Fence) -> Self {
         match fence {
             Fence::Removed => Self::Removed,
-            Fence::CutOff => Self::CutOff,
-            Fence::Forked => Self::NotReady,
+            Fence::CutOff | Fence::RolledBack => Self::CutOff,
+            Fence::Forked | Fence::Superseded => Self::NotReady,
         }
     }
 }

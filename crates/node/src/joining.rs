@@ -120,7 +120,8 @@ impl Node {
     /// Lets a newcomer serve once it has what it must.
     pub(crate) fn settle_in(&mut self) {
         let Some(mut newcomer) = self.newcomer.take() else { return };
-        let own = self.control.node(self.me).filter(|own| own.state == NodeState::Active);
+        let own = self.control.node(self.me);
+        let own = own.filter(|own| own.state == NodeState::Active && self.acts_as_node());
         let settled =
             own.is_some_and(|own| newcomer.may_serve(self.durable(), &self.words_under(own.epoch)));
         self.newcomer = (!settled).then_some(newcomer);

@@ -20,11 +20,14 @@ mod floor;
 mod frame;
 mod freshness;
 mod history;
+mod incarnation;
 mod input;
 mod joining;
 mod kept;
 mod names;
 mod node;
+mod peers;
+mod position;
 mod repair;
 mod roster;
 mod scope;
@@ -42,9 +45,11 @@ pub use frame::Received;
 pub use freshness::{FreshnessLimits, Stale};
 #[doc(hidden)]
 pub use history::History;
+pub use incarnation::{Claim, INCARNATION_LEVEL};
 pub use input::{Answer, Effect, Execute, Fence, Input, Refusal, WriterAddress};
 pub use joining::Joining;
 pub use node::Node;
+pub use replication::Incarnation;
 pub use replication::{
     DigestState, NodeWait, Obstacle, Outcome as WaitOutcome, Piece, Scope, Snapshot, Stage,
 };

@@ -14,21 +14,22 @@ use std::sync::Arc;
 use crdt::{Dot, Hlc, NodeId, VersionVector, Write};
 use identity::{Accounts, ConflictEvent, Ctx, Features, Identity, KeyRing, NewAccessKey, Outcome};
 use model::{AccountId, Author, Credential, Entropy, Timestamp, UniqueId};
-use replication::{Digest, Frame, Item, Replication, Stability, WaitRequest};
+use replication::{Digest, Incarnation, Replication, Stability, WaitRequest};
 use wire::{
     transaction::{self, Meta, TRANSACTION_BYTES_MAX, Transaction, WRITES_MAX},
     v1,
 };
 
 use crate::{
-    Answer, Effect, Execute, Fence, Input, Received, Refusal,
+    Answer, Claim, Effect, Execute, Fence, Input, Refusal,
     checkpoint::Checkpoints,
     control::{ControlState, Role},
     durable::Durable,
     feed::Recorder,
-    frame, freshness,
+    freshness,
     joining::Newcomer,
     kept::KeptCopy,
+    position::Positions,
     repair::Answering,
     snapshot::Frozen,
     token::{TokenError, Tokens},
@@ -82,6 +83,9 @@ pub struct Node {
     pub(crate) last_contact: Option<Timestamp>,
     /// The id of this start, until a transaction records it.
     pub(crate) start_id: Option<u64>,
+    pub(crate) incarnation: Incarnation,
+    pub(crate) claim: Claim,
+    pub(crate) positions: Positions,
 }
 
 /// The ids that link a transaction to its API call.
@@ -129,6 +133,9 @@ impl Node {
             first_input: None,
             last_contact: None,
             start_id: None,
+            incarnation: Incarnation::default(),
+            claim: Claim::default(),
+            positions: Positions::default(),
         }
     }
 
@@ -164,6 +171,7 @@ impl Node {
         effects
     }
 
+    #[expect(clippy::too_many_lines, reason = "the table has a row for each input")]
     fn effects(&mut self, now: Timestamp, input: Input, traceparent: Option<&str>) -> Vec<Effect> {
         self.first_input.get_or_insert(now);
         let (now_ms, mut joined) = (now.ms(), None);
@@ -177,7 +185,9 @@ impl Node {
                 let ids = CallIds { request_id: &request_id, traceparent };
                 return self.root_key(now, wall, ticket, (account, &authority), &entropy, ids);
             }
-            Input::PeerFrame { peer, session, frame } => self.peer_frame(now, peer, session, frame),
+            Input::PeerFrame { peer, session, frame } => {
+                return self.peer_frame(now, (peer, session), frame);
+            }
             Input::Control { state, data_keys: keys } => return self.control_of(now, &state, keys),
             Input::SharedControl { state, data_keys } => {
                 return self.control_state(now, *state, data_keys);
@@ -203,6 +213,8 @@ impl Node {
             Input::CaughtUp => return self.caught_up(),
             Input::ServeStale { until } => return self.serve_stale(now, until),
             Input::Leave { epoch } => return self.leave(epoch),
+            Input::Claimed(claim) => return self.claimed(claim),
+            Input::Superseded { by } => return self.superseded(by),
             Input::Removed { by } => return self.removed(by),
             Input::Snapshots { newest, in_all, first_lsn, log_bytes_max } => {
                 return self.snapshots(now, newest, in_all, first_lsn, log_bytes_max);
@@ -238,7 +250,7 @@ impl Node {
     }
 
     /// Carries out replication's effects, and adds those that the new state causes.
-    fn conclude(
+    pub(crate) fn conclude(
         &mut self,
         now: Timestamp,
         effects: Vec<replication::Effect<Transaction>>,
@@ -383,91 +395,6 @@ impl Node {
         let write = Dot::new(self.me, vector.get(&self.me));
         let token = if wrote { self.tokens.seal_write(write, vector) } else { None };
         Answer { reply, token: token.unwrap_or_else(|| self.token()), lsn }
-    }
-
-    fn peer_frame(
-        &mut self,
-        now: Timestamp,
-        peer: NodeId,
-        session: u64,
-        received: Received,
-    ) -> Vec<replication::Effect<Transaction>> {
-        match received.frame {
-            Ok(Some(frame)) => {
-                if let Frame::Heartbeat(heartbeat) = &frame
-                    && self.is_writer(peer)
-                {
-                    self.hlc = self.hlc.observe(Hlc::from_bits(heartbeat.hlc), now.ms());
-                }
-                self.replication.set_hlc(self.hlc.to_bits());
-                self.replication.set_echoes(self.echoes(now));
-                if let Some(news) = received.news {
-                    self.replication.hear_fleet_news(now.ms(), peer, session, news);
-                }
-                self.replication.frame(now.ms(), peer, session, frame)
-            }
-            Ok(None) => Vec::new(),
-            Err(error) => self.replication.refuse(now.ms(), peer, session, &error.to_string()),
-        }
-    }
-
-    pub(crate) fn perform(
-        &mut self,
-        now: Timestamp,
-        effects: Vec<replication::Effect<Transaction>>,
-    ) -> Vec<Effect> {
-        use replication::Effect as R;
-        let (mut out, news) = (Vec::with_capacity(effects.len()), self.replication.fleet_news());
-        for effect in effects {
-            let effect = match effect {
-                R::Apply { lsn, item: Item { bytes, payload, .. } } => {
-                    self.hlc = self.hlc.observe(payload.meta.hlc, now.ms());
-                    // This fails only if the two version vectors differ, which no input can cause.
-                    if let Err(error) = self.apply(lsn, payload) {
-                        out.push(Effect::Alarm { what: error.to_string() });
-                    }
-                    Effect::Persist { lsn, bytes }
-                }
-                R::Send { peer, session, frame } => {
-                    let frame = frame::to_message(frame, self.features, news);
-                    Effect::Send { peer, session, frame }
-                }
-                R::ReadLog { peer, session, from_lsn, max_bytes } => {
-                    Effect::ReadLog { peer, session, from_lsn, max_bytes }
-                }
-                R::ReadSnapshot { peer, session, hash, offset, length } => {
-                    Effect::ReadSnapshot { peer, session, hash, offset, length }
-                }
-                R::WriteSnapshot { snapshot, offset, bytes } => {
-                    Effect::WriteSnapshot { snapshot, offset, bytes }
-                }
-                R::FinishSnapshot { snapshot } => Effect::FinishSnapshot { snapshot },
-                R::Compare { peer, session, after } => self.compare(peer, session, after),
-                R::Answer { peer, session, compare } => {
-                    out.extend(self.answer_comparison(now, peer, session, compare));
-                    continue;
-                }
-                R::Mend { peer, after, part } => {
-                    out.extend(self.mend(now, peer, after.as_deref(), part));
-                    continue;
-                }
-                R::CopyKept { peer, session, ask } => {
-                    self.copy_kept(peer, session, ask);
-                    continue;
-                }
-                R::TakeKept { of, bytes, .. } => {
-                    out.extend(self.take_kept(now, &of, &bytes));
-                    continue;
-                }
-                R::CloseStream { peer, session, why } => Effect::CloseStream { peer, session, why },
-                R::WaitProgress { ticket, nodes } => Effect::WaitProgress { ticket, nodes },
-                R::WaitOutcome { ticket, outcome } => Effect::WaitOutcome { ticket, outcome },
-                R::Alarm { what } => Effect::Alarm { what },
-            };
-            out.push(effect);
-        }
-        self.replication.set_hlc(self.hlc.to_bits());
-        out
     }
 
     /// The identity store as it is, durable or not.

@@ -104,6 +104,7 @@ impl Node {
     ) -> Vec<replication::Effect<Transaction>> {
         self.answers.retain(|answer| answer.peer != peer);
         self.forget_kept_copy(peer);
+        self.forget_position_sent_to(peer);
         self.replication.peer_down(now_ms, peer, session)
     }
 

@@ -3,7 +3,9 @@
 use std::collections::BTreeMap;
 
 use crdt::NodeId;
-use replication::{Lease, Leases, Member, MemberState, Renewals, Roster};
+use replication::{
+    Incarnation, Incarnations, Lease, Leases, Member, MemberState, Renewals, Roster,
+};
 
 use crate::control::{ControlState, NodeState, Role};
 
@@ -48,7 +50,8 @@ pub(crate) fn renewals(control: &ControlState, me: NodeId) -> Renewals {
     let mut renewals = Renewals::default();
     renewals.writers_epoch = control.writers_epoch();
     renewals.enforces_majority = control.lease(me).enforced_majority;
-    let writers = control.departing().filter(|entry| entry.role == Role::Writer);
+    let is_writer = |node| control.node(node).is_some_and(|entry| entry.role == Role::Writer);
+    let writers = control.departing().filter(|it| is_writer(it.earlier_of.unwrap_or(it.node)));
     renewals.departing_writers = writers.map(|entry| (entry.node, entry.epoch)).collect();
     renewals.unleased_departing = control.may_still_serve().map(|entry| entry.node).collect();
     for entry in control.present().chain(control.departing()) {
@@ -57,4 +60,12 @@ pub(crate) fn renewals(control: &ControlState, me: NodeId) -> Renewals {
         renewals.static_replicas.extend(terms.is_static.then_some(entry.node));
     }
     renewals
+}
+
+pub(crate) fn incarnations(control: &ControlState, own: Incarnation) -> Incarnations {
+    let all = control.roster().values().map(|entry| (entry.node, entry.incarnation));
+    let later = all.filter(|(_, incarnation)| *incarnation != Incarnation::default());
+    let earlier = control.departing().filter_map(|entry| Some((entry.node, entry.earlier_of?)));
+    let recorded = control.records_incarnations().then(|| later.collect());
+    Incarnations { own, recorded, earlier: earlier.collect() }
 }

@@ -25,8 +25,8 @@ impl Node {
         told.max(self.told_level).max(self.control.feature_level()) > self.features.level
     }
 
-    /// Whether this node may answer: it has joined, caught up, is not fenced, its state is not
-    /// being mended, and the cluster's feature level is one that this version serves.
+    /// Whether this node may answer: it has joined, caught up, is no copy and not fenced, its state
+    /// is not being mended, and the cluster's feature level is one that this version serves.
     pub fn serves(&self) -> bool {
         let own = self.control.node(self.me);
         self.fence.is_none()
@@ -35,6 +35,7 @@ impl Node {
             && !self.is_outdated()
             && self.control.check_floor().is_ok()
             && !self.is_newcomer()
+            && self.acts_as_node()
             && own.is_some_and(|own| own.state == NodeState::Active)
     }
 
@@ -125,7 +126,8 @@ impl Node {
         // INVARIANT: what it makes depends on all that is stable (crdt::Barrier). Who was admitted
         // after that was agreed on may not have it yet.
         let behind = !crdt::dominates(self.vector(), &self.control.barrier().stable);
-        if behind || self.is_mending() || self.is_outdated() || self.is_newcomer() {
+        let is_unsettled = self.is_newcomer() || !self.acts_as_node();
+        if behind || self.is_mending() || self.is_outdated() || is_unsettled {
             return Err(Refusal::NotReady);
         }
         if self.is_leaving() {

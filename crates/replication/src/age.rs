@@ -59,13 +59,21 @@ impl<P> Replication<P> {
     pub fn obstacle(&self, writer: NodeId, now_ms: u64) -> Option<Obstacle> {
         let (link, told) = (self.links.get(&writer)?, self.progress.get(&writer)?);
         let is_recent = |at_ms: u64| now_ms.saturating_sub(at_ms) < OBSTACLE_AFTER_MS;
+        let delivers = |writer: &NodeId| {
+            self.links.get(writer).and_then(|link| link.data_ms).is_some_and(is_recent)
+        };
+        // This writer's own transactions are all here, and another one is sending the rest.
+        let is_elsewhere = || {
+            told.durable.get(&writer) <= self.log.applied().get(&writer)
+                && self.origins.iter().any(delivers)
+        };
         // After an outage, the age is high before the link has had its chance.
         let behind_since_ms = self.level_ms(writer).max(link.talks_since_ms)?;
         if is_recent(behind_since_ms) || !link.frame_ms.is_some_and(is_recent) {
             None
         } else if told.epoch > self.roster.epoch {
             Some(Obstacle::OldMembership)
-        } else if link.data_ms.is_some_and(is_recent) {
+        } else if delivers(&writer) || is_elsewhere() {
             Some(Obstacle::SlowLink)
         } else {
             let is_disk_idle = self.log.durable_lsn() == self.log.applied_lsn();

@@ -12,7 +12,7 @@ use std::{
 
 use crdt::{Dot, VersionVector};
 
-use crate::{NodeId, join};
+use crate::{Incarnation, NodeId, join};
 
 /// A transaction in transit: its name, its causal past, its bytes as its origin made them, and what
 /// the receiving side decoded them to.
@@ -38,6 +38,8 @@ pub enum Frame<T> {
     Subscribe(Subscribe),
     /// Transactions in an order that respects causality.
     Batch(Vec<T>),
+    /// A part of one long transaction.
+    Slice(Slice),
     /// What is known of everybody's progress.
     Heartbeat(Heartbeat),
     /// The log does not hold what the subscriber lacks; this snapshot does.
@@ -59,6 +61,36 @@ pub enum Frame<T> {
         /// Whether another writer has accepted that history.
         is_confirmed: bool,
     },
+}
+
+/// The first bytes of a transaction.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Prefix {
+    /// The transaction.
+    pub dot: Dot,
+    /// The hash of all its bytes.
+    pub hash: u64,
+    /// The length of the prefix.
+    pub bytes: u64,
+}
+
+impl Prefix {
+    /// Returns the length of the longest prefix of the same transaction, or 0.
+    pub(crate) fn longest_in<'a>(&self, prefixes: impl IntoIterator<Item = &'a Self>) -> u64 {
+        let same = prefixes.into_iter().filter(|it| (it.dot, it.hash) == (self.dot, self.hash));
+        same.map(|prefix| prefix.bytes).max().unwrap_or_default()
+    }
+}
+
+/// A part of one long transaction.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Slice {
+    /// The bytes before this part.
+    pub after: Prefix,
+    /// The length of the transaction.
+    pub length: u64,
+    /// The part.
+    pub bytes: Vec<u8>,
 }
 
 /// A request for slots, in the buckets in which two nodes differ.
@@ -133,7 +165,7 @@ pub struct Piece {
 }
 
 /// Who speaks.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Hello {
     /// The cluster the sender belongs to.
     pub cluster_id: String,
@@ -141,6 +173,10 @@ pub struct Hello {
     pub node: NodeId,
     /// The epoch of the roster that the sender has.
     pub epoch: u64,
+    /// The sender's incarnation.
+    pub incarnation: Incarnation,
+    /// Whether the sender assembles [`Slice`]s.
+    pub takes_slices: bool,
 }
 
 /// A request for all transactions beyond `have` of all origins but `exclude`.
@@ -157,6 +193,8 @@ pub struct Subscribe {
     pub newest_hash: Option<u64>,
     /// From a read replica: the same hash for each other origin.
     pub other_hashes: BTreeMap<NodeId, u64>,
+    /// The transactions that the subscriber has in part.
+    pub prefixes: Vec<Prefix>,
 }
 
 /// The sender's progress table.
@@ -186,6 +224,8 @@ pub struct Heartbeat {
     pub echo_ms: u64,
     /// The nodes whose progress the sender wants relayed, besides the writers'.
     pub wanted: BTreeSet<NodeId>,
+    /// The transactions that the sender has in part.
+    pub prefixes: Vec<Prefix>,
 }
 
 /// What a node has.
@@ -199,12 +239,22 @@ pub struct Progress {
     pub visible: VersionVector,
     /// The epoch of the roster it had when it had so much.
     pub epoch: u64,
+    /// The incarnation that has it.
+    pub incarnation: Incarnation,
 }
 
 impl Progress {
-    /// Takes the greater of each; whether that changed anything.
+    /// Takes the greater of each part, or the report of the later incarnation. Returns true if that
+    /// changed anything.
     pub fn merge(&mut self, other: &Self) -> bool {
-        let Self { received, durable, visible, epoch } = other;
+        let Self { received, durable, visible, epoch, incarnation } = other;
+        if *incarnation != self.incarnation {
+            let is_later = (*epoch, incarnation.0) > (self.epoch, self.incarnation.0);
+            if is_later {
+                self.clone_from(other);
+            }
+            return is_later;
+        }
         let mut changed = *epoch > self.epoch;
         self.epoch = self.epoch.max(*epoch);
         for (mine, theirs) in [

@@ -68,12 +68,13 @@ impl<P> Replication<P> {
         reach
     }
 
-    /// Returns true if a writer's large frame is arriving. Or if this node is far behind it, and
-    /// keeps all that still comes from it.
+    /// Returns true if a large frame or a long transaction of a writer is arriving. Or if this node
+    /// is far behind it, and keeps all that still comes from it.
     fn sends_backlog(&self, writer: NodeId) -> bool {
         let Some(link) = self.links.get(&writer) else { return false };
         let is_recent = |at_ms: u64| self.now_ms.saturating_sub(at_ms) < BACKLOG_MS;
-        if self.streams.get(&writer).and_then(|stream| stream.bytes_ms).is_some_and(is_recent) {
+        let bytes_ms = self.streams.get(&writer).and_then(|stream| stream.bytes_ms);
+        if bytes_ms.max(self.parts.last_ms(writer)).is_some_and(is_recent) {
             return true;
         }
         self.is_open(writer)

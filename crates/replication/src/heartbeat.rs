@@ -39,6 +39,7 @@ impl<P> Replication<P> {
             echo_ms,
             mut wanted,
             checkpoints,
+            prefixes,
         } = heartbeat;
         let echoes = self.echoes_to(peer);
         let Some(stream) = self.streams.get_mut(&peer) else { return };
@@ -47,6 +48,7 @@ impl<P> Replication<P> {
             stream.awaited_lsn = Some(lsn);
         }
         stream.is_awaited = waits;
+        stream.sender.prefixes = prefixes;
         stream.is_newcomer = Some(newcomer);
         wanted.retain(|node| self.roster.has(*node));
         let wants_more = wanted.iter().any(|node| !stream.wants(*node));
@@ -179,10 +181,11 @@ impl<P> Replication<P> {
     /// no wait counts on what is gone, and someone must look.
     fn peer_went_back(&mut self, peer: NodeId, progress: &Progress) {
         let link = self.links.entry(peer).or_default();
-        let before = link.told_durable.replace(progress.durable.clone());
-        let Some(before) = before.filter(|before| !dominates(&progress.durable, before)) else {
-            return;
-        };
+        let before = link.told_durable.replace((progress.incarnation, progress.durable.clone()));
+        // A replica from a machine image starts with the writes that the image has.
+        let is_same = |told| told == progress.incarnation || self.roster.is_origin(peer);
+        let lacks = |(told, before): &_| is_same(*told) && !dominates(&progress.durable, before);
+        let Some((_, before)) = before.filter(lacks) else { return };
         let lost = lag(&before, &progress.durable);
         self.alarm(format!(
             "node {peer} has lost {lost} transactions that it had reported as durable"
@@ -298,6 +301,7 @@ impl<P> Replication<P> {
             echo_ms,
             wanted,
             checkpoints,
+            prefixes: self.parts.prefixes(),
         };
         self.send(peer, Frame::Heartbeat(heartbeat));
     }

@@ -129,18 +129,22 @@ impl<P> Replication<P> {
 
     /// Returns the removed nodes that may still serve in a wait's scope.
     pub(crate) fn departing(&self, request: &WaitRequest) -> Vec<NodeId> {
-        let is_in_scope = |member: &Member| match &request.scope {
+        let is_in_scope = |node: &NodeId, member: &Member| match &request.scope {
             Scope::All | Scope::Serving => true,
             Scope::Region(region) => member.region == *region,
-            Scope::Nodes(_) | Scope::Quorum | Scope::Regions => false,
+            Scope::Nodes(nodes) => {
+                self.incarnations.earlier.get(node).is_some_and(|later| nodes.contains(later))
+            }
+            Scope::Quorum | Scope::Regions => false,
         };
-        let is_departing = |member: &Member| {
+        let is_departing = |(node, member): (&NodeId, &Member)| {
             member.state == MemberState::Removed
                 && matches!(request.stage, Stage::Visible | Stage::Stable)
-                && is_in_scope(member)
+                && is_in_scope(node, member)
         };
         let all = self.leases.replicas.keys().chain(&self.renewals.unleased_departing).copied();
-        all.filter(|node| self.roster.members.get(node).is_some_and(is_departing)).collect()
+        all.filter(|node| self.roster.members.get_key_value(node).is_some_and(is_departing))
+            .collect()
     }
 
     /// Sets the reading of a clock that never jumps. Waits time leases with it.

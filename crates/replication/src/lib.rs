@@ -9,7 +9,7 @@
 //! **Invariants.**
 //! - A transaction is delivered ([`Effect::Apply`]) once, after all of its dependencies.
 //! - Only durable transactions are sent, or reported as durable or visible.
-//! - Every buffer that peers can fill is bounded: early transactions, stream windows and waits.
+//! - Each buffer that peers can fill is bounded: early and partial transactions, windows and waits.
 //! - A wait returns `propagated` only if every node in its scope has reported that progress itself.
 //!
 //! **Must not know:** the meaning of transactions, frame encoding, sockets, clocks. The caller
@@ -30,6 +30,7 @@ mod frame;
 mod freshness;
 mod gap;
 mod heartbeat;
+mod incarnation;
 mod kept;
 mod lagging;
 mod lease;
@@ -43,6 +44,7 @@ mod roster;
 mod scope;
 mod sender;
 mod settled;
+mod slices;
 mod stability;
 mod stream;
 mod stream_index;
@@ -58,13 +60,14 @@ pub use crdt::NodeId;
 pub use early::{EARLY_BYTES_MAX, EARLY_ITEMS_MAX};
 pub use fleet::FleetNews;
 pub use frame::{
-    AskKept, Compare, Digest, Fetch, Frame, Heartbeat, Hello, Item, Kept, Part, Piece, Progress,
-    Snapshot, Subscribe,
+    AskKept, Compare, Digest, Fetch, Frame, Heartbeat, Hello, Item, Kept, Part, Piece, Prefix,
+    Progress, Slice, Snapshot, Subscribe,
 };
 pub use freshness::{Echoes, Proof, Witnesses};
 pub use heartbeat::{
     HEARTBEAT_ALONG_MS, HEARTBEAT_AWAITED_MS, HEARTBEAT_COALESCE_MS, HEARTBEAT_IDLE_MS,
 };
+pub use incarnation::{Incarnation, Incarnations};
 pub use kept::{KEPT_BYTES_MAX, KEPT_PIECE_BYTES_MAX, Taken};
 pub use lease::{Lease, Leases, Renewals};
 pub use log::{RECENT_BYTES_MAX, RECENT_ITEMS_MAX};

@@ -374,7 +374,7 @@ impl Log {
 }
 
 /// Finds faults, not forgeries.
-fn hash(bytes: &[u8]) -> u64 {
+pub(crate) fn hash(bytes: &[u8]) -> u64 {
     XxHash3_128::oneshot(bytes) as u64
 }
 

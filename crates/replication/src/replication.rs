@@ -11,8 +11,8 @@ use crdt::{Barrier, Dot, VersionVector};
 use thiserror::Error;
 
 use crate::{
-    AskKept, Compare, Digest, DigestState, Frame, Item, NodeId, NodeWait, Outcome, Part, Progress,
-    Roster, Snapshot,
+    AskKept, Compare, Digest, DigestState, Frame, Incarnations, Item, NodeId, NodeWait, Outcome,
+    Part, Progress, Roster, Snapshot,
     age::Ages,
     agreement::{Digests, Kind},
     bootstrap::Bootstrap,
@@ -27,6 +27,7 @@ use crate::{
     quiet::Activity,
     repair::Repair,
     settled::Settled,
+    slices::Parts,
     stream::{Link, Stream},
     stream_index::StreamIndex,
     transfers::Transfers,
@@ -48,6 +49,7 @@ pub struct Replication<P> {
     pub(crate) ages: Ages,
     pub(crate) leases: Leases,
     pub(crate) renewals: Renewals,
+    pub(crate) incarnations: Incarnations,
     /// The replicas that could follow a removed writer at a change of the writers, and its time.
     pub(crate) followed_until_ms: BTreeMap<NodeId, u64>,
     /// The removed nodes of the roster that are known to have stopped.
@@ -57,6 +59,7 @@ pub struct Replication<P> {
     pub(crate) survey_until_ms: u64,
     pub(crate) log: Log,
     pub(crate) early: Early<P>,
+    pub(crate) parts: Parts,
     pub(crate) streams: BTreeMap<NodeId, Stream>,
     pub(crate) index: StreamIndex,
     /// The last time that a tick scanned all streams.
@@ -101,6 +104,15 @@ pub enum Effect<P> {
         lsn: u64,
         /// The transaction.
         item: Item<P>,
+    },
+    /// Decode a transaction that came in slices, and pass it to [`Replication::frame`] as a batch.
+    Decode {
+        /// The sender of its last slice.
+        peer: NodeId,
+        /// The stream of that slice.
+        session: u64,
+        /// The transaction.
+        bytes: Vec<u8>,
     },
     /// Send a frame.
     Send {
@@ -279,12 +291,14 @@ impl<P> Replication<P> {
             ages: Ages::default(),
             leases: Leases::default(),
             renewals: Renewals::default(),
+            incarnations: Incarnations::default(),
             followed_until_ms: BTreeMap::new(),
             stopped: Vec::new(),
             monotonic_ms: 0,
             survey_until_ms: 0,
             log: Log::default(),
             early: Early::new(),
+            parts: Parts::default(),
             streams: BTreeMap::new(),
             index: StreamIndex::default(),
             swept_ms: 0,
@@ -441,6 +455,7 @@ impl<P> Replication<P> {
     fn sweep(&mut self) {
         self.swept_ms = self.now_ms;
         self.close_silent_streams();
+        self.forget_applied_parts();
         self.check_gaps();
         for stream in self.streams.values_mut() {
             stream.sender.retry_read();
@@ -553,7 +568,8 @@ impl<P> Replication<P> {
         let applied = self.log.applied().iter().map(|dot| Dot::new(*dot.actor, dot.counter));
         let mut received: VersionVector = applied.filter(|dot| dot.actor != self.me).collect();
         crate::join(&mut received, &durable);
-        Progress { received, visible: durable.clone(), durable, epoch: self.roster.epoch }
+        let (epoch, incarnation) = (self.roster.epoch, self.incarnations.reported());
+        Progress { received, visible: durable.clone(), durable, epoch, incarnation }
     }
 
     pub(crate) fn alarm(&mut self, what: String) {

@@ -112,6 +112,7 @@ impl<P> Replication<P> {
             }
         };
         let told: BTreeSet<NodeId> = self.streams.keys().filter(is_told).copied().collect();
+        self.close_superseded_streams();
         self.confirm_freshness();
         self.confirm_ages();
         self.roster_changed(&told);

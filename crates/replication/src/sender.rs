@@ -3,15 +3,20 @@
 //! **Invariants.** Only durable records are sent, in log order, each once a subscription. At most
 //! [`WINDOW_BYTES_MAX`] and at most [`WINDOW_BATCHES_MAX`] batches, each plus one read, are
 //! unacknowledged, so a slow peer costs no memory: the cursor waits, and the sender reads older
-//! records from disk.
+//! records from disk. A record that is longer than the window travels in slices, and the cursor
+//! stays at it until the last one.
 //!
 //! **Must not know:** other streams.
 
 use std::sync::Arc;
 
-use crdt::VersionVector;
+use crdt::{Dot, VersionVector, covers};
 
-use crate::{Progress, Snapshot, Subscribe, join, log::Log, window::Window};
+use crate::{
+    Prefix, Progress, Slice, Snapshot, Subscribe, join,
+    log::{self, Log},
+    window::Window,
+};
 
 /// Transactions in a batch, at most.
 pub const BATCH_ITEMS_MAX: usize = 128;
@@ -35,6 +40,16 @@ pub(crate) struct Sender {
     durable: VersionVector,
     /// The snapshot that was offered for this subscription.
     offered: Option<Snapshot>,
+    pub(crate) may_slice: bool,
+    /// The transactions that the peer has in part.
+    pub(crate) prefixes: Vec<Prefix>,
+    /// The record at the cursor, with the part of it that was sent.
+    sliced: Option<(Prefix, Arc<[u8]>)>,
+}
+
+/// Returns a record before its first slice.
+fn unsent(dot: Dot, record: Arc<[u8]>) -> (Prefix, Arc<[u8]>) {
+    (Prefix { dot, hash: log::hash(&record), bytes: 0 }, record)
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -51,6 +66,7 @@ enum Read {
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Step {
     Send(Vec<Arc<[u8]>>),
+    Slice(Slice),
     ReadFrom {
         lsn: u64,
     },
@@ -91,7 +107,8 @@ impl Sender {
         if log.lacks_base(have, exclude) {
             self.cursor = 0;
         }
-        self.offered = None;
+        (self.offered, self.sliced) = (None, None);
+        self.prefixes = std::mem::take(&mut subscribe.prefixes);
         self.wanted = Some(subscribe);
     }
 
@@ -101,7 +118,7 @@ impl Sender {
         if let Some(wanted) = &mut self.wanted {
             join(&mut wanted.have, &peer.durable);
         }
-        self.window.acknowledge(peer, now_ms);
+        self.window.acknowledge(peer, &self.prefixes, now_ms);
     }
 
     pub(crate) fn retry_read(&mut self) {
@@ -133,9 +150,11 @@ impl Sender {
         if self.window.is_full() {
             return Step::Rest;
         }
+        self.sliced.take_if(|(sent, _)| covers(&wanted.have, &sent.dot));
         let mut batch = Vec::new();
         let mut bytes = 0;
-        while batch.len() < BATCH_ITEMS_MAX && bytes < self.window.share(BATCH_BYTES_MAX) {
+        let room = if self.sliced.is_some() { 0 } else { self.window.share(BATCH_BYTES_MAX) };
+        while batch.len() < BATCH_ITEMS_MAX && bytes < room {
             let next = log.next_wanted(self.cursor, &wanted.have, &wanted.exclude);
             let Some((lsn, dot)) = next else {
                 self.cursor = self.cursor.max(log.durable_lsn().saturating_add(1));
@@ -143,6 +162,10 @@ impl Sender {
             };
             self.cursor = lsn;
             let Some(record) = log.recent(lsn) else { break };
+            if self.may_slice && self.window.is_too_small_for(record.len()) {
+                self.sliced = Some(unsent(dot, Arc::clone(record)));
+                break;
+            }
             bytes += record.len();
             batch.push(Arc::clone(record));
             self.window.push(dot, record.len(), now_ms);
@@ -152,11 +175,32 @@ impl Sender {
             self.window.end_batch();
             return Step::Send(batch);
         }
+        let generation = wanted.generation;
+        if let Some(slice) = self.next_slice(now_ms) {
+            return Step::Slice(slice);
+        }
         if self.cursor > log.durable_lsn() || self.read != Read::None {
             return Step::Rest;
         }
-        self.read = Read::Asked(wanted.generation);
+        self.read = Read::Asked(generation);
         Step::ReadFrom { lsn: self.cursor }
+    }
+
+    /// Goes on after the bytes that the peer has from any stream, and those that are under way.
+    fn next_slice(&mut self, now_ms: u64) -> Option<Slice> {
+        let (mut after, record) = self.sliced.take()?;
+        let known = after.longest_in(self.window.prefixes().chain(&self.prefixes));
+        let length = record.len() as u64;
+        after.bytes = after.bytes.max(known).min(length.saturating_sub(1));
+        let rest = record.get(usize::try_from(after.bytes).ok()?..)?;
+        let bytes = rest.get(..self.window.share(BATCH_BYTES_MAX)).unwrap_or(rest).to_vec();
+        let sent = Prefix { bytes: after.bytes + bytes.len() as u64, ..after };
+        let unfinished = (sent.bytes < length).then_some(sent);
+        self.window.push_slice((after.dot, unfinished), bytes.len(), now_ms);
+        self.window.end_batch();
+        self.sliced = unfinished.map(|sent| (sent, record));
+        self.cursor += u64::from(unfinished.is_none());
+        Some(Slice { after, length, bytes })
     }
 
     /// Records that the log gave, by lsn, ascending; the batches to send. What the cursor has moved
@@ -171,7 +215,7 @@ impl Sender {
         let mut batches: Vec<Vec<Arc<[u8]>>> = Vec::new();
         let mut room = 0;
         let Some(wanted) = &self.wanted else { return batches };
-        if self.is_behind(wanted, log) {
+        if self.is_behind(wanted, log) || self.sliced.is_some() {
             self.read = Read::None;
             return batches;
         }
@@ -184,6 +228,10 @@ impl Sender {
                 continue;
             }
             if lsn > next {
+                break;
+            }
+            if self.may_slice && self.window.is_too_small_for(record.len()) {
+                (self.cursor, self.sliced) = (lsn, Some(unsent(dot, record)));
                 break;
             }
             if room == 0 || batches.last().is_none_or(|batch| batch.len() >= BATCH_ITEMS_MAX) {
@@ -203,7 +251,7 @@ impl Sender {
         if !batches.is_empty() {
             self.window.end_batch();
         }
-        if stale || self.cursor != from {
+        if stale || self.cursor != from || self.sliced.is_some() {
             self.read = Read::None;
         }
         batches

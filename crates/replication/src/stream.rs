@@ -13,7 +13,7 @@ use tracing::debug;
 
 use crate::{
     BATCH_BYTES_MAX, Effect, Frame, HEARTBEAT_AWAITED_MS, HEARTBEAT_COALESCE_MS, HEARTBEAT_IDLE_MS,
-    Hello, NodeId, READ_BYTES_MAX, Replication, Subscribe,
+    Hello, Incarnation, NodeId, READ_BYTES_MAX, Replication, Subscribe,
     quiet::HEARTBEAT_QUIET_MS,
     sender::{Sender, Step},
 };
@@ -31,6 +31,8 @@ pub(crate) struct Stream {
     pub(crate) bytes_ms: Option<u64>,
     /// The epoch of the peer's roster, once it has said `Hello`.
     pub(crate) epoch: Option<u64>,
+    /// The incarnation in that `Hello`.
+    pub(crate) incarnation: Incarnation,
     /// What was last excluded, once there was a `Subscribe`.
     pub(crate) exclude: Option<BTreeSet<NodeId>>,
     pub(crate) generation: u64,
@@ -129,8 +131,8 @@ impl Stream {
 pub(crate) struct Link {
     /// When anything was heard of the node, directly or by relay.
     pub(crate) heard_ms: Option<u64>,
-    /// What the node last said, itself, that it has on its disk.
-    pub(crate) told_durable: Option<VersionVector>,
+    /// The incarnation that last reported directly, and the transactions on its disk.
+    pub(crate) told_durable: Option<(Incarnation, VersionVector)>,
     /// Since when there is no stream; unset if there never was one.
     pub(crate) down_since_ms: Option<u64>,
     /// The time of the last frame from the node itself.
@@ -160,6 +162,7 @@ impl<P> Replication<P> {
             heard_ms: now_ms,
             bytes_ms: None,
             epoch: None,
+            incarnation: Incarnation::default(),
             exclude: None,
             generation: 0,
             sender: Sender::default(),
@@ -234,6 +237,7 @@ impl<P> Replication<P> {
             Frame::Hello(hello) => self.hello(peer, hello),
             Frame::Subscribe(_)
             | Frame::Batch(_)
+            | Frame::Slice(_)
             | Frame::Heartbeat(_)
             | Frame::Offer(_)
             | Frame::Fetch(_)
@@ -264,6 +268,7 @@ impl<P> Replication<P> {
                     self.close(peer, "the link is too slow for the data that waits for it");
                 }
             }
+            Frame::Slice(slice) => self.slice(peer, slice),
             Frame::Heartbeat(heartbeat) => self.heartbeat(peer, heartbeat),
             Frame::Offer(snapshot) => self.offered(peer, snapshot),
             Frame::Fetch(fetch) => self.fetch(peer, fetch),
@@ -283,6 +288,13 @@ impl<P> Replication<P> {
         if self.streams.get(&peer).is_some_and(|stream| stream.session == session) {
             self.refuse_peer(peer, why);
         }
+        self.take()
+    }
+
+    /// Closes the stream to a peer, if there is one.
+    pub fn hang_up(&mut self, now_ms: u64, peer: NodeId, why: &str) -> Vec<Effect<P>> {
+        self.now_ms = now_ms;
+        self.close(peer, why);
         self.take()
     }
 
@@ -314,7 +326,7 @@ impl<P> Replication<P> {
     }
 
     fn hello(&mut self, peer: NodeId, hello: Hello) {
-        let Hello { cluster_id, node, epoch } = hello;
+        let Hello { cluster_id, node, epoch, incarnation, takes_slices } = hello;
         if cluster_id != self.cluster_id {
             return self.close(peer, "the peer is from another cluster");
         }
@@ -327,7 +339,11 @@ impl<P> Replication<P> {
         if !self.roster.has(peer) && (removed || epoch <= self.roster.epoch) {
             return self.close(peer, "the peer is not a member");
         }
+        if self.incarnations.is_superseded(peer, incarnation) {
+            return self.close(peer, "another process has taken the peer's place");
+        }
         if let Some(stream) = self.streams.get_mut(&peer) {
+            (stream.incarnation, stream.sender.may_slice) = (incarnation, takes_slices);
             stream.epoch = Some(stream.epoch.map_or(epoch, |known| known.max(epoch)));
         }
         self.resubscribe_where_changed();
@@ -335,8 +351,13 @@ impl<P> Replication<P> {
     }
 
     fn send_hello(&mut self, peer: NodeId) {
-        let hello =
-            Hello { cluster_id: self.cluster_id.clone(), node: self.me, epoch: self.roster.epoch };
+        let hello = Hello {
+            cluster_id: self.cluster_id.clone(),
+            node: self.me,
+            epoch: self.roster.epoch,
+            incarnation: self.incarnations.own,
+            takes_slices: true,
+        };
         self.send(peer, Frame::Hello(hello));
     }
 
@@ -428,8 +449,9 @@ impl<P> Replication<P> {
         stream.exclude = Some(exclude.clone());
         let generation = stream.generation;
         let newest_hash = self.log.hash(&have.dot(peer));
-        let other_hashes = self.other_hashes(peer);
-        let subscribe = Subscribe { have, exclude, generation, newest_hash, other_hashes };
+        let (other_hashes, prefixes) = (self.other_hashes(peer), self.parts.prefixes());
+        let subscribe =
+            Subscribe { have, exclude, generation, newest_hash, other_hashes, prefixes };
         self.send(peer, Frame::Subscribe(subscribe));
     }
 
@@ -482,6 +504,9 @@ impl<P> Replication<P> {
                 Step::Send(batch) => {
                     let frame = Frame::Batch(batch);
                     self.out.push(Effect::Send { peer, session, frame });
+                }
+                Step::Slice(slice) => {
+                    self.out.push(Effect::Send { peer, session, frame: Frame::Slice(slice) });
                 }
                 Step::ReadFrom { lsn } => {
                     self.out.push(Effect::ReadLog {

@@ -14,6 +14,7 @@ impl<T> Frame<T> {
     pub(crate) fn is_data(&self) -> bool {
         match self {
             Self::Batch(_)
+            | Self::Slice(_)
             | Self::Offer(_)
             | Self::Piece(_)
             | Self::Part(_)

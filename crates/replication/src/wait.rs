@@ -287,6 +287,7 @@ impl<P> Replication<P> {
         let is_settled = || self.settled.at(node).is_some_and(|at| dominates(at, &request.token));
         dominates(has.at(request.stage), &request.token)
             && !self.is_replica_ahead(node, has)
+            && (!request.needs_every_node() || self.incarnations.vouches(node, has))
             && (request.stage != Stage::Stable || is_settled())
     }
 
@@ -479,6 +480,12 @@ impl<P> Replication<P> {
         let mut why = match lag {
             _ if self.is_replica_ahead(node, &progress) => {
                 "it reports a newer membership".to_owned()
+            }
+            0 if !self.incarnations.vouches(node, &progress) => {
+                "its recorded incarnation has not reported".to_owned()
+            }
+            _ if let Some(later) = self.incarnations.earlier.get(&node) => {
+                format!("it is an earlier process of node {later}{}", self.why_unfenced(node))
             }
             0 => "not yet agreed to be stable".to_owned(),
             _ => self.why_behind(node, lag),

@@ -3,8 +3,8 @@
 //! A window starts small, and grows while its records arrive in time. On a slow link it holds about
 //! a second of data, so that heartbeats and Raft still pass and no stream looks silent.
 //!
-//! **Invariants.** An empty window has room for one record of any length. A slow disk at the peer
-//! does not shrink the window.
+//! **Invariants.** An empty window has room for one record or slice of any length. A slow disk at
+//! the peer does not shrink the window.
 //!
 //! **Must not know:** which records the peer wants.
 
@@ -12,10 +12,14 @@ use std::collections::VecDeque;
 
 use crdt::{Dot, covers};
 
-use crate::{BATCH_BYTES_MAX, Progress, SILENCE_MS_MAX, WINDOW_BATCHES_MAX, WINDOW_BYTES_MAX};
+use crate::{
+    BATCH_BYTES_MAX, Prefix, Progress, SILENCE_MS_MAX, WINDOW_BATCHES_MAX, WINDOW_BYTES_MAX,
+};
 
 /// The first and smallest limit: half a second at 64 kbit/s.
 pub(crate) const WINDOW_BYTES_MIN: usize = 4 << 10;
+/// A record of up to this length travels whole, which saves round trips.
+const SLICED_BYTES_MIN: usize = 2 * WINDOW_BYTES_MIN;
 /// The time that records may queue in the network, beyond a round trip.
 const QUEUE_MS: u64 = 1_000;
 /// The most that the limit grows in one round trip, as a multiple of the delivered bytes.
@@ -43,6 +47,8 @@ pub(crate) struct Window {
 #[derive(Debug)]
 struct Sent {
     dot: Dot,
+    /// For a slice that is not the last one: the prefix that it completes.
+    prefix: Option<Prefix>,
     bytes: usize,
     ends_batch: bool,
     at_ms: u64,
@@ -89,9 +95,24 @@ impl Window {
     }
 
     pub(crate) fn push(&mut self, dot: Dot, bytes: usize, at_ms: u64) {
+        self.push_slice((dot, None), bytes, at_ms);
+    }
+
+    pub(crate) fn push_slice(&mut self, part: (Dot, Option<Prefix>), bytes: usize, at_ms: u64) {
         self.bytes += bytes;
-        let (acknowledged, ends_batch) = (self.acknowledged, false);
-        self.sent.push_back(Sent { dot, bytes, ends_batch, at_ms, acknowledged, delay_ms: 0 });
+        let ((dot, prefix), acknowledged, ends_batch) = (part, self.acknowledged, false);
+        let sent = Sent { dot, prefix, bytes, ends_batch, at_ms, acknowledged, delay_ms: 0 };
+        self.sent.push_back(sent);
+    }
+
+    /// Whether a record would hold the link for longer than the whole window does.
+    pub(crate) fn is_too_small_for(&self, bytes: usize) -> bool {
+        bytes > self.limit.max(SLICED_BYTES_MIN)
+    }
+
+    /// Returns the prefixes that the slices under way complete.
+    pub(crate) fn prefixes(&self) -> impl Iterator<Item = &Prefix> {
+        self.sent.iter().filter_map(|sent| sent.prefix.as_ref())
     }
 
     /// Marks the last record as the end of its batch.
@@ -118,19 +139,25 @@ impl Window {
         (self.sent, self.arrived, self.bytes, self.batches) = (VecDeque::new(), 0, 0, 0);
     }
 
+    /// Returns the records of which every byte is under way.
     pub(crate) fn dots(&self) -> impl Iterator<Item = Dot> {
-        self.sent.iter().map(|sent| sent.dot)
+        self.sent.iter().filter(|sent| sent.prefix.is_none()).map(|sent| sent.dot)
     }
 
-    pub(crate) fn acknowledge(&mut self, peer: &Progress, now_ms: u64) {
+    pub(crate) fn acknowledge(&mut self, peer: &Progress, prefixes: &[Prefix], now_ms: u64) {
         let (was_full, first_sent_ms) = (self.is_full(), self.first_sent_ms);
-        let has = |dot: &Dot| covers(&peer.received, dot) || covers(&peer.durable, dot);
-        while let Some(sent) = self.sent.get_mut(self.arrived).filter(|sent| has(&sent.dot)) {
+        // A slice is not written to the peer's disk before the last one has arrived.
+        let is_done = |sent: &Sent| {
+            covers(&peer.durable, &sent.dot)
+                || sent.prefix.is_some_and(|it| it.longest_in(prefixes) >= it.bytes)
+        };
+        let has = |sent: &Sent| covers(&peer.received, &sent.dot) || is_done(sent);
+        while let Some(sent) = self.sent.get_mut(self.arrived).filter(|sent| has(sent)) {
             sent.delay_ms = now_ms.saturating_sub(first_sent_ms.unwrap_or(sent.at_ms));
             (self.arrived, self.first_sent_ms) = (self.arrived + 1, None);
         }
         let mut newest = None;
-        while let Some(sent) = self.sent.pop_front_if(|sent| covers(&peer.durable, &sent.dot)) {
+        while let Some(sent) = self.sent.pop_front_if(|sent| is_done(sent)) {
             self.arrived -= 1;
             self.bytes -= sent.bytes;
             self.batches -= usize::from(sent.ends_batch);

@@ -96,6 +96,10 @@ impl Authority {
         self.propose(Command::NoteStopped(v1::NoteStopped { node: node.0 }));
     }
 
+    pub(crate) fn take_over(&mut self, command: v1::TakeOver) {
+        self.propose(Command::TakeOver(command));
+    }
+
     pub(crate) fn claim(&mut self, claim: v1::ClaimNames) {
         self.propose(Command::ClaimNames(claim));
     }

@@ -5,8 +5,9 @@
 //!
 //! **Must not know:** the invariants.
 
-use node::{Scope, Stage};
+use node::{Claim, Scope, Stage};
 use serde::{Deserialize, Serialize};
+use wire::v1;
 
 use crate::{Violation, world::World};
 
@@ -35,6 +36,10 @@ pub enum Direction {
     ProposeBarrier(usize),
     /// The run fails unless the transactions on this host's disk are stable.
     RequireStable(usize),
+    /// A copy of a host's disk starts where it reaches no node.
+    StartCopy(usize),
+    /// A host's process runs on, cut off for good, and a copy of its disk takes the node over.
+    TakeOver(usize),
 }
 
 /// How a host reaches Raft. With every link but `Network`, it votes in spite of cuts.
@@ -76,6 +81,13 @@ impl World {
                 }
             }
             Direction::ProposeBarrier(at) => self.advance_barrier(at % count, at % count),
+            Direction::StartCopy(at) => {
+                let host = &mut self.hosts[at % count];
+                let mut copy = host.restarted(self.authority.newest()).expect("its disk is a log");
+                copy.set_incarnation(host.incarnation.successor(0), Claim::Pending);
+                host.twin = Some(copy);
+            }
+            Direction::TakeOver(at) => self.take_over(at % count),
             Direction::RequireStable(at) => {
                 let (stable, has) =
                     (&self.authority.newest().barrier().stable, &self.hosts[at % count].on_disk);
@@ -86,6 +98,17 @@ impl World {
                 }
             }
         }
+    }
+
+    fn take_over(&mut self, at: usize) {
+        let host = &mut self.hosts[at];
+        host.twin = host.replayed().ok();
+        std::mem::swap(&mut host.node, &mut host.twin);
+        let earlier = vec![host.incarnation.0];
+        host.incarnation = host.incarnation.successor(0);
+        let (node, incarnation) = (host.id.0, host.incarnation.0);
+        self.authority.take_over(v1::TakeOver { node, incarnation, earlier, predecessor: 0 });
+        self.crash(at, 0, 1);
     }
 
     /// Whether Raft's messages pass between two hosts.

@@ -32,5 +32,6 @@ pub(crate) fn forge(replica: NodeId, receiver: NodeId, frame: &mut v1::Frame) {
         epoch: 0,
         silent_ms: Some(0),
         age_ms: Some(0),
+        incarnation: 0,
     }));
 }

@@ -101,9 +101,15 @@ impl History {
                     });
                 format!("batch {}", dots.collect::<Vec<_>>().join(" "))
             }
+            F::Slice(slice) => format!("{} bytes after {:?}", slice.bytes.len(), slice.after),
             F::Heartbeat(heartbeat) => {
-                let mut news =
-                    v1::Heartbeat { hlc: 0, probe_ms: 0, echo_ms: 0, ..heartbeat.clone() };
+                let mut news = v1::Heartbeat {
+                    hlc: 0,
+                    probe_ms: 0,
+                    echo_ms: 0,
+                    position: None,
+                    ..heartbeat.clone()
+                };
                 news.progress
                     .iter_mut()
                     .for_each(|told| (told.silent_ms, told.age_ms) = (None, None));

@@ -13,7 +13,9 @@ use std::{
 
 use crdt::{NodeId, VersionVector};
 use model::Timestamp;
-use node::{ControlState, Duties, FreshnessLimits, Input, Node, ReplayError, Role};
+use node::{
+    Claim, ControlState, Duties, FreshnessLimits, Incarnation, Input, Node, ReplayError, Role,
+};
 use wire::v1;
 
 use crate::{direction::RaftLink, disk::Disk, plan::DAY_MS, release::Release};
@@ -38,6 +40,9 @@ pub struct Host {
     pub(crate) is_newcomer: bool,
     /// The node; `None` while the machine is down.
     pub node: Option<Node>,
+    pub(crate) incarnation: Incarnation,
+    /// A second process with this node's identity. It reaches no node, and shares this clock.
+    pub(crate) twin: Option<Node>,
     /// Everything that is flushed.
     pub disk: Disk,
     /// What that covers.
@@ -83,6 +88,8 @@ impl Host {
             told_level: release.features().level,
             is_newcomer: false,
             node: None,
+            incarnation: Incarnation::default(),
+            twin: None,
             disk: Disk::new(),
             on_disk: VersionVector::new(),
             received: VersionVector::new(),
@@ -119,6 +126,8 @@ impl Host {
         let mut node = Node::new(self.id, CLUSTER.to_owned(), self.role);
         node.set_features(self.features());
         node.set_told_level(self.told_level);
+        node.set_incarnation(self.incarnation, Claim::Accepted);
+        node.set_position_key(&self.id.0.to_le_bytes());
         if self.is_newcomer {
             node.set_newcomer();
         }
@@ -198,8 +207,12 @@ impl Host {
 
     /// Whether the node would answer a check at this moment.
     pub(crate) fn answers_checks(&self, now_ms: u64) -> bool {
-        let now = self.peek_clock(now_ms);
-        self.node.as_ref().is_some_and(|node| node.serves() && node.check_freshness(now).is_ok())
+        self.node.as_ref().is_some_and(|node| self.lets_answer(node, now_ms))
+    }
+
+    /// The same for either of this host's processes.
+    pub(crate) fn lets_answer(&self, node: &Node, now_ms: u64) -> bool {
+        node.serves() && node.check_freshness(self.peek_clock(now_ms)).is_ok()
     }
 
     pub(crate) fn set_clock(&mut self, ahead_ms: u64) {

@@ -84,7 +84,7 @@ pub(crate) struct State {
     replies: [Option<Proof>; NODES_MAX],
     by_majority: Option<Proof>,
     timers: Timers,
-    /// Whether the wait has succeeded, without a warning that names the subject.
+    /// Whether a wait that covers the subject has succeeded.
     is_covered: bool,
     changes_left: u8,
     wishes_left: u8,
@@ -175,7 +175,7 @@ impl Leases {
                 has_stops: false,
                 ..base
             },
-            Scenario::Barrier | Scenario::AbsentReplica => return None,
+            Scenario::Barrier | Scenario::AbsentReplica | Scenario::CopiedReplica => return None,
         })
     }
 

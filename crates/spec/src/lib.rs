@@ -8,6 +8,7 @@
 //! **Must not know:** the code. Mutations in `xtask` and plans in `sim` tie each rule to it.
 
 mod barrier;
+mod copies;
 mod first_only;
 mod leases;
 mod rule;
@@ -35,6 +36,7 @@ pub enum Verdict {
 pub fn check(scenario: Scenario, without: Option<Rule>) -> Verdict {
     match leases::Leases::of(scenario, without) {
         Some(model) => search(model, without),
+        None if scenario == Scenario::CopiedReplica => search(copies::Copies { without }, without),
         None => {
             let has_replica = scenario == Scenario::AbsentReplica;
             search(barrier::Collection { without, has_replica }, without)

@@ -26,6 +26,8 @@ pub enum Scenario {
     WaitingReplica,
     /// The barrier, with a replica that stays away and later gets a snapshot.
     AbsentReplica,
+    /// A replica and a copy of its data directory.
+    CopiedReplica,
 }
 
 macro_rules! rules {
@@ -122,6 +124,10 @@ rules! {
     SnapshotNeedsBarrier in AbsentReplica,
     /// A replica merges no snapshot with a removed writer's transactions from outside the cut.
     MergeNeedsCut in AbsentReplica,
+    /// A copy connects and serves only once Raft has recorded its incarnation.
+    CopyNeedsRecord in CopiedReplica,
+    /// The incarnation that a copy succeeds stays in the waits, as a removed node does.
+    EarlierProcessDeparts in CopiedReplica,
 }
 
 impl Rule {

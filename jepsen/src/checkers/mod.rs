@@ -84,7 +84,7 @@ pub(crate) fn check(history: &History) -> Vec<(&'static Checker, Verdict<'_>)> {
         "archive" => history.plan.has_archive(),
         _ if history.plan.has_archive() => false,
         "readiness" => !history.readiness.is_empty(),
-        "progress" => history.plan.faults.contains(&Fault::NarrowWriter),
+        "progress" => history.plan.faults.iter().any(|fault| fault.narrows_link()),
         "grants" => history.plan.has_grants,
         "feed" => history.plan.has_feed,
         "decisions" => history.plan.has_decisions,

@@ -51,7 +51,7 @@ impl<'a> Cluster<'a> {
         let plan = &job.plan;
         let mut roles = vec![Role::Writer; plan.writers.into()];
         roles.extend(vec![Role::Replica; plan.replicas.into()]);
-        if plan.faults.contains(&Fault::AddNode) {
+        if plan.faults.iter().any(|fault| fault.needs_spares()) {
             roles.extend([Role::Writer, Role::Replica]);
         }
         let network = Network::create(job, roles.len().try_into()?).await?;
@@ -172,6 +172,11 @@ impl<'a> Cluster<'a> {
     }
 
     pub(crate) fn start(&self, host: Host) -> Result<()> {
+        self.start_as(host, host)
+    }
+
+    /// Starts a node on `host` in the region of the host `original`.
+    pub(crate) fn start_as(&self, host: Host, original: Host) -> Result<()> {
         let (node, subnet, plan) = (self.node(host), self.network.subnet, &self.job.plan);
         let (mut command, mut advertised) = (self.writ(host), self.network.advertised(host));
         if node.role != Role::Writer {
@@ -179,7 +184,7 @@ impl<'a> Cluster<'a> {
             advertised.set_port(advertised.port() + UNDIALABLE_PORTS);
         }
         command.args(["server", "--data-dir", &node.disk.data()]).args([
-            format!("--region=n{host}"),
+            format!("--region=n{original}"),
             format!("--listen-aws={}", subnet.aws(host)),
             format!("--listen-grpc={}", self.network.grpc(host)),
             format!("--listen-ops={}", subnet.ops(host)),
@@ -206,6 +211,11 @@ impl<'a> Cluster<'a> {
         command.args(self.bucket.iter().flat_map(|bucket| bucket.flags("--archive-url")));
         if node.role == Role::Writer && plan.faults.contains(&Fault::EvictReplica) {
             command.arg(format!("--cluster-evict-replicas-after-s={EVICT_AFTER_S}"));
+        }
+        if plan.faults.contains(&Fault::GreedyClient) {
+            // All clients share this address, as behind a load balancer.
+            let clients = if plan.namespaces { subnet.harness() } else { [127, 0, 0, 1].into() };
+            command.arg(format!("--trusted-proxies={clients}/32"));
         }
         if plan.faults.contains(&Fault::ClockJump) {
             command.env("LD_PRELOAD", libfaketime()?);
@@ -246,6 +256,12 @@ impl<'a> Cluster<'a> {
         self.restart_if_stranded(host).map_err(Failure::indeterminate)?;
         let root = self.root.get().expect("`form` runs before any client");
         self.client.call(self.network.subnet.aws(host), request, root).await
+    }
+
+    /// As [`Self::send`], on a connection of its own.
+    pub(crate) async fn send_anew(&self, host: Host, request: &Request) -> Result<Reply, Failure> {
+        let root = self.root.get().expect("`form` runs before any client");
+        Client::new().call(self.network.subnet.aws(host), request, root).await
     }
 
     /// Requests a path from a node's operations listener.

@@ -23,6 +23,9 @@ pub(crate) enum Fault {
     BlackHoleReplica,
     NarrowWriter,
     NarrowReplica,
+    /// The backlog is one transaction.
+    NarrowLarge,
+    GreedyClient,
     KillOne,
     KillLeader,
     KillMajority,
@@ -46,6 +49,7 @@ pub(crate) enum Fault {
     DiskLoss,
     StaleWriter,
     StaleReplica,
+    CopyReplica,
     AddNode,
     RemoveNode,
     RemoveLiveWriter,
@@ -82,18 +86,16 @@ impl Fault {
         match self {
             DropHalves | DropOne | DropRing | DropBridge | DropOneWay | ResetHalves | ResetOne
             | ResetRing | ResetBridge | IsolateReplica | DropLeader | DropRegion | Delay
-            | PacketLoss | BlackHoleWriter | BlackHoleReplica | NarrowWriter | NarrowReplica => {
-                Layer::Network
-            }
+            | PacketLoss | BlackHoleWriter | BlackHoleReplica | NarrowWriter | NarrowReplica
+            | NarrowLarge | GreedyClient => Layer::Network,
             KillOne | KillLeader | KillMajority | KillWriters | KillAll | Pause | PauseLeader
             | Restart | RestartReplica | StopAll | MoveOne | MoveAll => Layer::Process,
             ClockJump => Layer::Clock,
             PowerLossOne | PowerLossAll | FullDisk | FsyncError | BitFlip | DiskLoss
             | StaleWriter | StaleReplica | LoseAllDisks | FreezeLeader | FreezeWriter
             | FreezeReplica | FreezeAll => Layer::Disk,
-            AddNode | RemoveNode | RemoveLiveWriter | ReplaceWriter | EvictReplica => {
-                Layer::Membership
-            }
+            AddNode | RemoveNode | RemoveLiveWriter | ReplaceWriter | EvictReplica
+            | CopyReplica => Layer::Membership,
             BackUp | BucketOutage => Layer::Backup,
             RotateKek | RotateData | RotateSession | RotateCa | RevokeSessions => Layer::Keys,
         }
@@ -126,7 +128,19 @@ impl Fault {
     /// Whether the target keeps its connections, but transactions reach it slowly or never.
     pub(crate) fn clogs_link(self) -> bool {
         use Fault::*;
-        matches!(self, BlackHoleWriter | BlackHoleReplica | NarrowWriter | NarrowReplica)
+        matches!(
+            self,
+            BlackHoleWriter | BlackHoleReplica | NarrowWriter | NarrowReplica | NarrowLarge
+        )
+    }
+
+    pub(crate) fn narrows_link(self) -> bool {
+        matches!(self, Self::NarrowWriter | Self::NarrowReplica | Self::NarrowLarge)
+    }
+
+    /// Whether the fault starts a process on a host beyond the cluster's own.
+    pub(crate) fn needs_spares(self) -> bool {
+        matches!(self, Self::AddNode | Self::CopyReplica)
     }
 
     pub(crate) fn freezes_disk(self) -> bool {
@@ -150,7 +164,7 @@ impl Fault {
     pub(crate) fn destroys_data(self) -> bool {
         use Fault::*;
         matches!(self, BitFlip | DiskLoss | StaleWriter | StaleReplica | LoseAllDisks)
-            || matches!(self, AddNode | RemoveNode | RemoveLiveWriter | ReplaceWriter)
+            || matches!(self, AddNode | RemoveNode | RemoveLiveWriter | ReplaceWriter | CopyReplica)
     }
 
     pub(crate) fn needs_loop_device(self) -> bool {

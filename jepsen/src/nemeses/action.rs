@@ -31,6 +31,12 @@ pub(super) enum Action {
         via: Host,
         kbit_per_s: u64,
     },
+    Greedy,
+    /// The host `spare` runs a copy of the target, which then loses the `links`.
+    Copy {
+        links: Links,
+        spare: Host,
+    },
     Kill,
     Terminate,
     /// The target is killed, and starts again while the earlier faults of the step hold.
@@ -109,7 +115,14 @@ pub(super) fn choose(
         Fault::PacketLoss => split(order, Shape::All, Damage::LossPercent(rng.u8(10..=40))),
         Fault::BlackHoleWriter => black_hole(plan, writers[0], writers[1]),
         Fault::BlackHoleReplica => black_hole(plan, replicas[0], writers[1]),
-        Fault::NarrowWriter => narrow(plan, writers[0], writers[1], KBIT_PER_S_MIN),
+        Fault::GreedyClient => (Action::Greedy, writer),
+        Fault::CopyReplica => {
+            let links = links_of(plan, &replicas[..1], Shape::One, Damage::Drop);
+            (Action::Copy { links, spare: spare + 1 }, vec![replicas[0]])
+        }
+        Fault::NarrowWriter | Fault::NarrowLarge => {
+            narrow(plan, writers[0], writers[1], KBIT_PER_S_MIN)
+        }
         Fault::NarrowReplica => {
             narrow(plan, replicas[0], writers[1], rng.u64(KBIT_PER_S_MIN..=KBIT_PER_S_MAX))
         }
@@ -172,7 +185,7 @@ fn cut_off(plan: &Plan, targets: Vec<Host>, shape: Shape, damage: Damage) -> (Ac
 
 /// The links between the targets and the other hosts, including the spare ones.
 fn links_of(plan: &Plan, targets: &[Host], shape: Shape, damage: Damage) -> Links {
-    let spares = if plan.faults.contains(&Fault::AddNode) { 2 } else { 0 };
+    let spares = if plan.faults.iter().any(|fault| fault.needs_spares()) { 2 } else { 0 };
     let mut hosts: Vec<Host> = (1..=plan.hosts().end() + spares).collect();
     hosts.sort_by_key(|host| !targets.contains(host));
     shape.links(&hosts, damage)

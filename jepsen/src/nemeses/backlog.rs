@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use anyhow::{Context as _, Result};
+use anyhow::{Context as _, Result, ensure};
 use serde_json::json;
 use tokio::time::{sleep, timeout};
 
@@ -49,8 +49,33 @@ impl Backlog {
                 [("RoleName", &*role), ("PolicyName", "ballast"), ("PolicyDocument", &document)];
             run.send(writer, &Request::iam("PutRolePolicy", &parameters)).await?;
         }
+        Self::after(run, writer, bytes + (invoked() - before) * CALL_BYTES).await
+    }
+
+    /// Imports one AWS managed policy, which is a single transaction of any size.
+    pub(super) async fn write_as_one(run: &Run<'_>, writer: Host, bytes: u64) -> Result<Self> {
+        const ACTION_BYTES: u64 = 100;
+        let word = || (0..ACTION_BYTES).map(|_| fastrand::alphabetic()).collect::<String>();
+        let actions: Vec<_> = (0..bytes / ACTION_BYTES).map(|_| format!("s3:{}", word())).collect();
+        let statement = json!({"Effect": "Allow", "Action": actions, "Resource": "*"});
+        let document = json!({"Version": "2012-10-17", "Statement": [statement]});
+        let version = json!({"VersionId": "v1", "IsDefaultVersion": true, "Document": document});
+        let policy = json!({
+            "PolicyName": "Ballast",
+            "Arn": "arn:aws:iam::aws:policy/Ballast",
+            "Path": "/",
+            "PolicyVersionList": [version],
+        });
+        let file = run.cluster.node(writer).disk.beside("ballast.json");
+        std::fs::write(&file, json!({"Policies": [policy]}).to_string())?;
+        let report = run.cluster.change(writer, &["import", &file, "--update"]).await?;
+        ensure!(!report["entities"].to_string().contains("failed"), "{report}");
+        Self::after(run, writer, bytes).await
+    }
+
+    async fn after(run: &Run<'_>, writer: Host, bytes: u64) -> Result<Self> {
         let sequence = retry("a status", async || visible(run, writer, writer).await).await?;
-        Ok(Self { writer, sequence, bytes: bytes + (invoked() - before) * CALL_BYTES })
+        Ok(Self { writer, sequence, bytes })
     }
 
     /// Records the wait until a node has the backlog. It asks the writer, because a node with a

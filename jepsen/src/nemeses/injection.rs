@@ -13,7 +13,9 @@ use tokio::{
 use super::{
     action::{Action, CHOKED_KBIT_PER_S},
     backlog::{Backlog, POLICY_BYTES},
-    disaster, operator, partition,
+    disaster,
+    greedy::Greedy,
+    operator, partition,
     rotation::Rotation,
     storage,
 };
@@ -40,6 +42,8 @@ const SHORT_FREEZE_MAX: Duration = Duration::from_secs(7);
 const CLOG: Duration = Duration::from_secs(15);
 /// The time that a narrow link needs for its backlog, at its full bandwidth.
 const BACKLOG_MS: u64 = 12_000;
+/// It takes longer on the widened link than a stream may be silent.
+const LARGE_BYTES: u64 = 500_000;
 
 pub(super) struct Injection<'a> {
     run: &'a Run<'a>,
@@ -51,6 +55,7 @@ pub(super) struct Injection<'a> {
     took_effect: bool,
     has_ended: bool,
     backlog: Option<Backlog>,
+    greedy: Option<Greedy>,
     lost_unsynced_data: bool,
     earlier_alarms: usize,
     strace: Option<Child>,
@@ -76,6 +81,7 @@ impl<'a> Injection<'a> {
             took_effect: false,
             has_ended: false,
             backlog: None,
+            greedy: None,
             lost_unsynced_data: false,
             earlier_alarms: 0,
             strace: None,
@@ -106,6 +112,9 @@ impl<'a> Injection<'a> {
             sleep(CLOG).await;
             self.damage(links).await?;
             backlog.await_at(self.run, self.targets[0], *kbit_per_s).await;
+        } else if let Some(greedy) = &self.greedy {
+            poll(EVIDENCE_WITHIN, async || greedy.has_filled_listener()).await;
+            greedy.check_beside(self.run, self.targets[0]).await;
         } else if self.fault.clogs_link() {
             sleep(CLOG).await;
         } else if self.fault.freezes_disk() && !self.has_ended {
@@ -141,7 +150,10 @@ impl<'a> Injection<'a> {
         if self.fault == Fault::EvictReplica {
             return operator::restart_evicted(self.run, self.target()).await.map_err(Stuck::wrap);
         }
-        if matches!(self.action, Action::DiskLoss | Action::BitFlip { .. } | Action::StaleCopy) {
+        if matches!(
+            self.action,
+            Action::DiskLoss | Action::BitFlip { .. } | Action::StaleCopy | Action::Copy { .. }
+        ) {
             return operator::admit_successor(self.run, self.target()).await.map_err(Stuck::wrap);
         }
         let Action::Add { via } = self.action else { return Ok(()) };
@@ -173,6 +185,8 @@ impl<'a> Injection<'a> {
                 self.backlog = Some(self.pile_up(links, *via, kbit_per_s * BACKLOG_MS / 8).await?);
                 self.detail = self.damage(&all(links, Damage::KbitPerS(CHOKED_KBIT_PER_S))).await?;
             }
+            Action::Greedy => self.greedy = Some(Greedy::start(self.run, node.host).await?),
+            Action::Copy { links, spare } => self.detail = self.copy(links, *spare).await?,
             Action::Kill => self.kill().await?,
             Action::Bounce => self.bounce().await?,
             Action::Terminate | Action::Move => {
@@ -227,6 +241,21 @@ impl<'a> Injection<'a> {
         Ok(())
     }
 
+    /// A copy that exits beside its original gets a second start, once the original is cut off.
+    async fn copy(&self, links: &Links, spare: Host) -> Result<String> {
+        let start = || storage::start_copy(self.run, self.target(), self.run.cluster.node(spare));
+        let serves_beside = start().await?;
+        self.damage(links).await?;
+        let fate = if serves_beside {
+            "serves beside it"
+        } else if start().await? {
+            "was refused, and took over after the cut"
+        } else {
+            "was refused twice"
+        };
+        Ok(format!("the copy on n{spare} {fate}"))
+    }
+
     async fn bounce(&mut self) -> Result<()> {
         let (cluster, host) = (self.run.cluster, self.target().host);
         self.kill().await?;
@@ -241,9 +270,11 @@ impl<'a> Injection<'a> {
         let (run, cluster, node) = (self.run, self.run.cluster, self.target());
         let probe = || cluster.ops(node.host, "/livez");
         match &self.action {
-            Action::Network(_) | Action::BlackHole { .. } | Action::Narrow { .. } => {
-                cluster.network.was_hit().await
-            }
+            Action::Network(_)
+            | Action::BlackHole { .. }
+            | Action::Narrow { .. }
+            | Action::Copy { .. } => cluster.network.was_hit().await,
+            Action::Greedy => self.greedy.as_ref().is_some_and(Greedy::has_filled_listener),
             Action::Freeze => self.nodes().all(Node::is_blocked),
             Action::Kill | Action::Terminate | Action::Move | Action::DiskLoss => {
                 probe().await.is_err()
@@ -317,6 +348,15 @@ impl<'a> Injection<'a> {
                 cluster.network.set(Links::new()).await?
             }
             Action::Freeze => drop(try_join_all(self.nodes().map(|node| node.disk.thaw())).await?),
+            Action::Greedy => self.greedy = None,
+            Action::Copy { spare, .. } => {
+                for process in [cluster.node(*spare), node] {
+                    process.stop(Signal::KILL).await?;
+                    process.disk.wipe().await?;
+                }
+                cluster.network.set(Links::new()).await?;
+                self.restart()?;
+            }
             Action::Pause => node.signal(Signal::CONT),
             Action::Clock { .. } => self.nodes().try_for_each(|node| node.set_clock(0))?,
             Action::Kill | Action::Terminate | Action::PowerLoss | Action::DiskLoss => {
@@ -375,6 +415,9 @@ impl<'a> Injection<'a> {
     /// Resets the links first, so that the writer later sends the backlog in its largest batches.
     async fn pile_up(&self, links: &Links, writer: Host, bytes: u64) -> Result<Backlog> {
         self.damage(&all(links, Damage::Reset)).await?;
+        if self.fault == Fault::NarrowLarge {
+            return Backlog::write_as_one(self.run, writer, LARGE_BYTES).await;
+        }
         Backlog::write(self.run, writer, bytes).await.map_err(Stuck::wrap)
     }
 

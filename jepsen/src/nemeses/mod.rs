@@ -6,6 +6,7 @@
 mod action;
 mod backlog;
 pub(crate) mod disaster;
+mod greedy;
 mod injection;
 mod operator;
 mod partition;
@@ -126,6 +127,10 @@ impl<'a> Nemesis<'a> {
             progress.enter(Phase::Holding);
             if *fault == Fault::FreezeAll {
                 self.hold_briefly(&mut injection).await?;
+            }
+            if *fault == Fault::CopyReplica {
+                // The original's lease is running out, and only a wait within it can be wrong.
+                let _ = self.workloads.revocation_round().await;
             }
             active.push(injection);
             let leavers = if active.len() == 1 { &mut leavers[..] } else { &mut [] };

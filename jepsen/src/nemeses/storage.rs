@@ -2,7 +2,7 @@
 
 use std::{fs, process::Stdio};
 
-use anyhow::{Context as _, Result};
+use anyhow::{Context as _, Result, ensure};
 use fastrand::Rng;
 use rustix::process::Signal;
 use tokio::process::{Child, Command};
@@ -62,4 +62,23 @@ pub(super) async fn roll_back(run: &Run<'_>, node: &Node) -> Result<()> {
     node.disk.wipe().await?;
     fs::rename(copy, &data)?;
     run.cluster.start(node.host)
+}
+
+/// Starts a copy of a running replica's directory on another host. Returns true once it is ready,
+/// and false if it exits.
+pub(super) async fn start_copy(run: &Run<'_>, original: &Node, spare: &Node) -> Result<bool> {
+    spare.stop(Signal::KILL).await?;
+    if std::fs::exists(spare.disk.data())? {
+        spare.disk.wipe().await?;
+    }
+    original.signal(Signal::STOP);
+    let copied = system::run("cp", &["-aT", &original.disk.data(), &spare.disk.data()]).await;
+    original.signal(Signal::CONT);
+    copied?;
+    run.cluster.start_as(spare.host, original.host)?;
+    let settled = async || {
+        ensure!(!spare.is_running() || run.cluster.is_ready(spare.host).await, "it is not ready");
+        Ok(spare.is_running())
+    };
+    system::retry("the copy to serve or exit", settled).await.map_err(Stuck::wrap)
 }

@@ -138,17 +138,39 @@ def test_writes_that_only_a_replica_has_are_resubmitted_or_discarded(book, write
     replica.logs("stranded")
 
 
-@pytest.mark.expects_alarm("was refused|lacks transactions|as durable")
-@follows("replication: Writers that went back in time")
-def test_a_deletion_that_the_writer_lost_is_recovered_from_a_replica(book, servers, writer):
+def roll_back_a_deletion(servers, writer):
+    """Stops both nodes, and returns a replica that has a deletion which the writer has lost."""
     replica = join(writer, "replica")
     writer.stop()
     old = shutil.copytree(writer.data_dir, servers.directory / "old")
     writer.start().ready().iam("~all/").delete_user(UserName="ada")
+    # The reply follows the heartbeat with the writer's position.
+    replica.iam("~latest/").list_users()
     writer.stop()
+    replica.stop()
     shutil.rmtree(writer.data_dir)
     old.rename(writer.data_dir)
+    return replica
+
+
+@pytest.mark.expects_alarm("was refused|lacks transactions|as durable|went back in time")
+@follows("replication: A replica stops the writers")
+def test_a_stopped_writer_is_rebuilt_from_a_replica(book, servers, writer):
+    replica = roll_back_a_deletion(servers, writer).start()
+    writer.start().logs("this writer's data went back in time")
+    writer.stop()
+    replica.stop()
+    book.run("backup rebuild", {"DATA_DIR": replica.data_dir})
+    assert not users(restored_node(servers).start().ready().iam())
+
+
+@pytest.mark.expects_alarm("was refused|lacks transactions|as durable")
+@follows("replication: A replica stops itself")
+def test_a_deletion_that_the_writer_lost_is_recovered_from_a_replica(book, servers, writer):
+    replica = roll_back_a_deletion(servers, writer)
+    (replica.data_dir / "positions.pb").unlink()
     writer.start().ready()
+    replica.start()
     assert replica.process.wait(START_SECONDS) != 0
     assert "lost writes" in book.run("writ doctor", status=1)
     assert "DeleteUser" in book.run("recover", {"DATA_DIR": replica.data_dir})

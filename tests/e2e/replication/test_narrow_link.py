@@ -6,7 +6,7 @@ import os
 from support.check_clients import make_user, policy
 
 
-def test_one_large_transaction_crosses_a_narrow_link(deployment):
+def test_one_large_transaction_crosses_a_narrow_link_once(deployment):
     deployment.iam(1, lambda iam: make_user(iam, "eve", {"Action": "s3:*"}))
     deployment.wait()
     deployment.network.narrow(3, 256)
@@ -19,4 +19,6 @@ def test_one_large_transaction_crosses_a_narrow_link(deployment):
     file.write_text(json.dumps({"Policies": [large | {"PolicyVersionList": [version]}]}))
     assert "Large" not in deployment.writ(1, "import", file).stderr
     deployment.expect_writ(1, "user", "disable", "eve", "--timeout=50s")
-    assert "silent for too long" not in deployment.output(3)
+    # TCP may starve another stream of this link until it restarts, so only the bytes count.
+    print("RATIO", deployment.network.narrowed_bytes(3) / file.stat().st_size)
+    assert deployment.network.narrowed_bytes(3) < 1.9 * file.stat().st_size

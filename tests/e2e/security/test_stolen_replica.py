@@ -183,6 +183,7 @@ def test_forged_transactions_snapshots_and_repairs_close_the_stream(cluster, pee
         "piece": {"hash": bytes(32), "bytes": b"x"},
         "part": {"at": vector(has)},
         "kept": {"of": {"at": vector(has), "total": bytes(16)}},
+        "slice": {"after": {"origin": 2, "seq": 1}, "length": 2, "bytes": b"x"},
         "forked": {"is_confirmed": True},
     }
     for kind, fields in data.items():
@@ -227,8 +228,8 @@ def test_a_replicas_view_has_no_tokens_and_it_opens_no_unasked_tunnel(cluster, p
 
 def test_a_replica_proposes_nothing_about_other_nodes(cluster, peer):
     for field in message("ControlCommand").DESCRIPTOR.oneofs_by_name["command"].fields:
-        is_own = field.name in ("update_node", "remove_node", "set_lease", "note_stopped")
-        for node in [2] if is_own else [2, REPLICA]:
+        own = "update_node", "remove_node", "set_lease", "note_stopped", "take_over"
+        for node in [2] if field.name in own else [2, REPLICA]:
             fields = {"node": node} if "node" in field.message_type.fields_by_name else {}
             assert propose(cluster, peer, {field.name: fields}) in DENIED, field.name
 

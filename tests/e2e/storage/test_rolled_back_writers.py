@@ -1,12 +1,14 @@
 """A read replica that has a revocation which the writers lose in a rollback of their volumes."""
 
+import json
 import re
 import shutil
-import signal
 
 import pytest
+import requests
 from support.check_clients import Http, make_api_key
 from support.cluster import START_SECONDS, answers_200, eventually
+from support.peer import message
 from support.restored import users
 from support.seeds import one_cluster, seeded
 from support.servers import ACCOUNT
@@ -43,6 +45,21 @@ class Revoked:
     def allows(self):
         return Http(f"http://{self.replica.aws}", self.key).check(ADA)["allowed"]
 
+    def ask(self, node):
+        check = {"principal": ADA, "action": "s3:GetObject", "resource": "*"}
+        headers = {"Authorization": f"Bearer {self.key}"}
+        return requests.post(f"http://{node.aws}/v1/check", json=check, headers=headers, timeout=8)
+
+    def has_saved_its_proofs(self):
+        """Whether the replica has each writer's position from after the revocation."""
+        file = self.replica.data_dir / "positions.pb"
+        saved = message("SignedPositions").FromString(file.read_bytes() if file.exists() else b"")
+        status = json.loads(self.writer.writ("status", "-o", "json"))
+        own = self.writer.identity()["node"]
+        seqs = [d.seq for it in saved.positions.values() for d in it.durable.dots if d.node == own]
+        newest = max(node["durable"].get(str(own), 0) for node in status["nodes"])
+        return seqs == [newest] * len(self.writers)
+
     def roll_back(self, writers):
         for writer in writers:
             writer.kill()
@@ -52,27 +69,41 @@ class Revoked:
             writer.start()
 
 
-# The replica can compare a digest with a writer's before it learns of the rollback.
-@pytest.mark.expects_alarm("node [123] holds another|agree on a different state")
-@pytest.mark.parametrize(
-    ("count", "away"), [(1, "never"), (3, "never"), (3, "paused"), (3, "killed")]
-)
-def test_a_replica_stops_instead_of_undoing_a_revocation(servers, count, away):
+@pytest.mark.expects_alarm("went back in time")
+@pytest.mark.parametrize(("count", "restarts"), [(1, False), (3, False), (3, True)])
+def test_writers_stop_once_a_replica_proves_their_rollback(servers, count, restarts):
     cluster = Revoked(servers, count)
     replica = cluster.replica
-    if away == "paused":
-        replica.process.send_signal(signal.SIGSTOP)
-    elif away == "killed":
+    eventually(cluster.has_saved_its_proofs, START_SECONDS, "the signed positions")
+    if restarts:
         replica.kill()
+    cluster.roll_back(cluster.writers)
+    if restarts:
+        one_cluster(cluster.writers)
+        # These writes reuse the revocation's sequence number.
+        for number in range(5):
+            cluster.writer.iam("~quorum/").create_user(UserName=f"later-{number}")
+        replica.start()
+    for writer in cluster.writers:
+        writer.logs("this writer's data went back in time")
+        assert cluster.ask(writer).status_code == 503
+    assert replica.process.poll() is None and not cluster.ask(replica).json().get("allowed")
+
+
+# The replica can compare a digest with a writer's before it learns of the rollback.
+@pytest.mark.expects_alarm("node [123] holds another|agree on a different state")
+@pytest.mark.parametrize("count", [1, 3])
+def test_a_replica_without_a_proof_stops_instead_of_undoing_a_revocation(servers, count):
+    cluster = Revoked(servers, count)
+    replica = cluster.replica
+    replica.kill()
+    (replica.data_dir / "positions.pb").unlink(missing_ok=True)
     cluster.roll_back(cluster.writers)
     one_cluster(cluster.writers)
     # These writes reuse the revocation's sequence number.
     for number in range(5):
         cluster.writer.iam("~quorum/").create_user(UserName=f"later-{number}")
-    if away == "paused":
-        replica.process.send_signal(signal.SIGCONT)
-    elif away == "killed":
-        replica.start()
+    replica.start()
 
     eventually(lambda: replica.process.poll() is not None, START_SECONDS, "the replica's exit")
     assert replica.process.returncode != 0 and WENT_BACK in replica.log.read_text()
@@ -89,6 +120,7 @@ def test_a_replica_stops_instead_of_undoing_a_revocation(servers, count, away):
         assert not re.search("node [123] holds another|agree on a", writer.log.read_text())
 
 
+@pytest.mark.expects_alarm("went back in time")
 def test_a_replica_keeps_serving_if_the_other_writers_have_the_lost_writes(servers):
     cluster = Revoked(servers, 3)
     rolled_back, survivor, _ = cluster.writers

@@ -7,6 +7,7 @@ Must not know: what runs on the hosts.
 """
 
 import ctypes
+import json
 import os
 import subprocess
 import threading
@@ -141,6 +142,11 @@ class Network:
         """Limits the traffic towards a host for good. It queues for 400 ms at most."""
         bucket = f"tbf rate {kbit_per_s}kbit burst 4kb latency 400ms"
         run(*inside(self.switch), "tc", "qdisc", "add", "dev", f"v{number}", "root", *bucket.split())
+
+    def narrowed_bytes(self, number: int) -> int:
+        """Returns the bytes that have passed a narrow link, with their packets' headers."""
+        shown = run(*inside(self.switch), "tc", "-s", "-j", "qdisc", "show", "dev", f"v{number}")
+        return int(json.loads(shown.stdout)[0]["bytes"])
 
     def heal(self):
         """Removes all cuts."""

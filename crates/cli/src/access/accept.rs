@@ -8,7 +8,7 @@ use wire::v1;
 use super::{arguments::Selection, findings::list};
 use crate::{
     Environment, Error, Exit, Output,
-    api_key::propagate,
+    api_key::propagate_if_allowed,
     session::{Connection, Prefer, Session, request},
 };
 
@@ -45,8 +45,7 @@ pub(super) async fn run(
         format!("{done} {}\n", ids.join(", ")),
         || json!({ "ids": ids, "token": token }),
     )?;
-    // No access depends on this change, so a note about a node that lacks it is enough.
-    propagate(token, common, environment, output).await.map(|_| Exit::Ok)
+    propagate_if_allowed(&token, common, environment, output).await
 }
 
 /// Refuses an id that no finding has. The kinds about usage need a permission of their own, so it

@@ -216,14 +216,14 @@ async fn import(
             format!("{report:#}\n")
         }
     })?;
-    if dry_run {
-        output.progress("dry run: nothing was changed\n")?;
+    let exit = if dry_run {
+        output.progress("dry run: nothing was changed\n").map(|()| Exit::Ok)?
     } else {
-        api_key::propagate(sender.token, common, environment, output).await?;
-    }
+        api_key::propagate_if_allowed(&sender.token, common, environment, output).await?
+    };
     let failed = results.iter().filter(|one| one.outcome() == ImportOutcome::Failed).count();
     if failed == 0 {
-        return Ok(Exit::Ok);
+        return Ok(exit);
     }
     output.progress(&format!("{failed} of {} entities cannot be imported\n", results.len()))?;
     Ok(Exit::Error)

@@ -340,6 +340,9 @@ enum Detailed {
     Policy(PolicyRef),
 }
 
+/// A page of details ends once its policy documents have this many bytes.
+const DOCUMENT_BYTES_MAX: usize = 512 << 10;
+
 /// Lists each active grant with its end, which `writ import` keeps.
 pub(crate) fn details(
     identity: &dyn Reader,
@@ -385,10 +388,15 @@ pub fn details_at(
         Detailed::Policy(PolicyRef::Managed(policy)) => policy.is_used_in(identity, account),
         Detailed::Policy(PolicyRef::Customer(_)) | Detailed::Entity(_) => true,
     };
-    let listing = page.walk(all, |detailed| Some(detailed).filter(is_used));
-    let mut details = Details { next: listing.next, ..Details::default() };
-    for item in listing.items {
-        add(identity, account, now, &mut details, item);
+    let all = all.map(|(key, detailed)| (key.clone(), (key, detailed)));
+    let listing = page.walk(all, |keyed| Some(keyed).filter(|(_, detailed)| is_used(detailed)));
+    let (mut details, mut bytes) = (Details { next: listing.next, ..Details::default() }, 0);
+    let mut items = listing.items.into_iter().peekable();
+    while let Some((key, item)) = items.next() {
+        bytes += add(identity, account, now, &mut details, item);
+        if bytes >= DOCUMENT_BYTES_MAX && items.peek().is_some() {
+            return Details { next: Some(key), ..details };
+        }
     }
     details
 }
@@ -413,24 +421,36 @@ pub fn details_of(
     details
 }
 
+/// Returns the bytes of the item's policy documents.
 fn add(
     identity: &dyn Reader,
     account: AccountId,
     now: Timestamp,
     details: &mut Details,
     item: Detailed,
-) {
+) -> usize {
     match item {
         Detailed::Entity(entity) => add_entity(identity, now, details, entity),
-        Detailed::Policy(policy) => details.policies.push(PolicyDetail {
-            policy: managed::show(identity, account, policy),
-            versions: managed::versions(identity, policy).into_iter().map(|v| v.1).collect(),
-        }),
+        Detailed::Policy(policy) => {
+            let versions: Vec<_> =
+                managed::versions(identity, policy).into_iter().map(|v| v.1).collect();
+            let bytes = versions.iter().map(|version| version.document.len()).sum();
+            details
+                .policies
+                .push(PolicyDetail { policy: managed::show(identity, account, policy), versions });
+            bytes
+        }
     }
 }
 
-fn add_entity(identity: &dyn Reader, now: Timestamp, details: &mut Details, entity: Entity) {
+fn add_entity(
+    identity: &dyn Reader,
+    now: Timestamp,
+    details: &mut Details,
+    entity: Entity,
+) -> usize {
     let policies = policies(identity, entity, now);
+    let mut bytes = policies.inline.iter().map(|(_, document)| document.len()).sum();
     match entity.id.kind() {
         Some(UniqueIdKind::User) => {
             let is_listed = |it: &Entity| !group::link(entity, *it).has_ended(identity, now);
@@ -448,6 +468,7 @@ fn add_entity(identity: &dyn Reader, now: Timestamp, details: &mut Details, enti
                 profiles.map(|profile| instance_profile::show(identity, profile)).collect();
             instance_profiles.sort_by_key(|profile| profile.name.fold());
             let role = role::show_used(identity, now, entity);
+            bytes += role.trust_policy.len();
             details.roles.push(RoleDetail { role, instance_profiles, policies });
         }
         Some(
@@ -465,4 +486,5 @@ fn add_entity(identity: &dyn Reader, now: Timestamp, details: &mut Details, enti
         )
         | None => {}
     }
+    bytes
 }

@@ -60,6 +60,7 @@ pub fn may_propose(
         Command::NoteStopped(note) => own(note.node).or(writer),
         Command::UpdateNode(update) => own(update.node),
         Command::SetLease(lease) => own(lease.node),
+        Command::TakeOver(take) => own(take.node),
         Command::ChangeKeys(v1::ChangeKeys { step: Some(Step::Report(report)), .. }) => {
             writer.and_then(|()| own(report.node))
         }
@@ -124,6 +125,8 @@ mod tests {
             aws_address: String::new(),
             certificate: String::new(),
             feature_level: 1,
+            incarnation: replication::Incarnation::default(),
+            earlier_of: None,
         };
         let command = v1::ControlCommand { command, ..v1::ControlCommand::default() };
         match may_propose(&caller, &command) {

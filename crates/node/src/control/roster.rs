@@ -9,6 +9,7 @@
 use std::sync::Arc;
 
 use crdt::NodeId;
+use replication::Incarnation;
 use wire::v1::{self, ControlRefusal};
 
 use super::{Applied, ControlState, done};
@@ -59,6 +60,10 @@ pub struct RosterEntry {
     pub certificate: String,
     /// What its version knows ([`identity::FEATURE_LEVEL`]).
     pub feature_level: u32,
+    /// The incarnation that may serve as this node.
+    pub incarnation: Incarnation,
+    /// The node of which this removed entry is an earlier incarnation.
+    pub earlier_of: Option<NodeId>,
 }
 
 impl ControlState {
@@ -118,6 +123,8 @@ impl ControlState {
             aws_address,
             certificate,
             feature_level,
+            incarnation: _,
+            earlier_of: _,
         } = message;
         let hex = certificate.len() == 64
             && certificate.bytes().all(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f'));
@@ -139,6 +146,8 @@ impl ControlState {
             aws_address: aws_address.clone(),
             certificate: certificate.clone(),
             feature_level,
+            incarnation: Incarnation::default(),
+            earlier_of: None,
         })
     }
 
@@ -240,7 +249,7 @@ impl ControlState {
     }
 
     /// Edits the entry of a present node; what changes nothing leaves the epoch.
-    fn change(&mut self, node: NodeId, edit: impl FnOnce(&mut RosterEntry)) -> Applied {
+    pub(super) fn change(&mut self, node: NodeId, edit: impl FnOnce(&mut RosterEntry)) -> Applied {
         let epoch = self.epoch.checked_add(1).ok_or(ControlRefusal::Malformed)?;
         let entry = Arc::make_mut(&mut self.roster)
             .get_mut(&node)
@@ -320,6 +329,8 @@ impl RosterEntry {
             aws_address,
             certificate,
             feature_level,
+            incarnation,
+            earlier_of,
         } = message.clone();
         Some(Self {
             node: NodeId(node),
@@ -331,6 +342,8 @@ impl RosterEntry {
             aws_address,
             certificate,
             feature_level: feature_level.max(1),
+            incarnation: Incarnation(incarnation),
+            earlier_of: earlier_of.map(NodeId),
         })
     }
 
@@ -346,6 +359,8 @@ impl RosterEntry {
             aws_address,
             certificate,
             feature_level,
+            incarnation,
+            earlier_of,
         } = self.clone();
         v1::RosterEntry {
             node: node.0,
@@ -357,6 +372,8 @@ impl RosterEntry {
             aws_address,
             certificate,
             feature_level,
+            incarnation: incarnation.0,
+            earlier_of: earlier_of.map(|node| node.0),
         }
     }
 }

@@ -123,6 +123,8 @@ fn entry(digit: &str, role: i32) -> v1::RosterEntry {
         aws_address: String::new(),
         certificate: digit.repeat(64),
         feature_level: 0,
+        incarnation: 0,
+        earlier_of: None,
     }
 }
 

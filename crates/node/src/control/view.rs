@@ -97,7 +97,9 @@ impl ControlState {
     /// Sets the shared epoch after a command. `before` has the earlier epoch and shared epoch.
     pub(super) fn note_epoch(&mut self, (epoch, shared): (u64, u64), had_shared: bool) {
         if self.has_shared_epoch() && self.epoch != epoch {
-            let is_it = |it: &RosterEntry| (it.role, it.epoch) == (Role::Replica, self.epoch);
+            let is_it = |it: &RosterEntry| {
+                (it.role, it.epoch) == (Role::Replica, self.epoch) && it.earlier_of.is_none()
+            };
             let is_private =
                 had_shared && self.epoch - 1 == epoch && self.roster.values().any(is_it);
             self.shared_epoch = if is_private { shared } else { self.epoch };

@@ -38,7 +38,7 @@ impl Node {
         let own = self.control.node(self.me)?;
         // Under a deadline for all, a joining node gets its terms with its activation.
         let is_early = own.state == NodeState::Joining && self.wants_majority();
-        if self.fence.is_some() || is_early {
+        if self.fence.is_some() || is_early || !self.acts_as_node() {
             return None;
         }
         let (node, epoch) = (self.me.0, self.control.epoch());

@@ -38,6 +38,7 @@ impl Rng {
     }
 }
 
+#[expect(clippy::large_enum_variant, reason = "nearly every event is a frame")]
 enum Event {
     Up(u64),
     Frame(u64, v1::Frame),

@@ -35,7 +35,7 @@ mod tests {
 
     fn open(machine: &mut Machine, node: NodeId, session: u64) {
         machine.peer_up(0, node, session);
-        let hello = Hello { cluster_id: "c".into(), node, epoch: 1 };
+        let hello = Hello { cluster_id: "c".into(), node, epoch: 1, ..Hello::default() };
         machine.frame(0, node, session, Frame::Hello(hello));
     }
 
@@ -58,6 +58,7 @@ mod tests {
             generation,
             newest_hash: None,
             other_hashes: [].into(),
+            prefixes: Vec::new(),
         })
     }
 

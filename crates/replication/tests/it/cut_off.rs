@@ -32,7 +32,7 @@ mod tests {
         let members = BTreeMap::from([ME, PEER, REPLICA, THIRD].map(member));
         machine.set_roster(0, Roster { epoch: 1, members });
         machine.peer_up(0, peer, 1);
-        let hello = Hello { cluster_id: "c".into(), node: peer, epoch: 1 };
+        let hello = Hello { cluster_id: "c".into(), node: peer, epoch: 1, ..Hello::default() };
         let effects = machine.frame(0, peer, 1, Frame::Hello(hello));
         (machine, effects)
     }
@@ -49,7 +49,7 @@ mod tests {
         let count = log.len() as u64;
         assert_eq!(machine.trim(count, 0, count), count);
         machine.peer_up(0, ME, 2);
-        let hello = Hello { cluster_id: "c".into(), node: ME, epoch: 1 };
+        let hello = Hello { cluster_id: "c".into(), node: ME, epoch: 1, ..Hello::default() };
         subscribed(machine.frame(0, ME, 2, Frame::Hello(hello)))
     }
 
@@ -154,7 +154,12 @@ mod tests {
             0,
             peer,
             1,
-            Frame::Hello(Hello { cluster_id: "c".into(), node: peer, epoch: 1 }),
+            Frame::Hello(Hello {
+                cluster_id: "c".into(),
+                node: peer,
+                epoch: 1,
+                ..Hello::default()
+            }),
         )
     }
 

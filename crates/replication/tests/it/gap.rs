@@ -29,7 +29,7 @@ mod tests {
         machine.set_roster(0, Roster { epoch: 1, members });
         for node in [ORIGIN, OTHER] {
             machine.peer_up(0, node, 1);
-            let hello = Hello { cluster_id: "c".into(), node, epoch: 1 };
+            let hello = Hello { cluster_id: "c".into(), node, epoch: 1, ..Hello::default() };
             machine.frame(0, node, 1, Frame::Hello(hello));
         }
         machine
@@ -47,7 +47,8 @@ mod tests {
     /// A peer says how many of the origin's transactions are on its disk.
     fn has(machine: &mut Machine, peer: NodeId, seq: u64) {
         let (received, durable, visible) = (vector(seq), vector(seq), vector(seq));
-        let progress = vec![(peer, Progress { received, durable, visible, epoch: 1 })];
+        let progress =
+            vec![(peer, Progress { received, durable, visible, epoch: 1, ..Progress::default() })];
         machine.frame(0, peer, 1, Frame::Heartbeat(Heartbeat { progress, ..Heartbeat::default() }));
     }
 

@@ -33,7 +33,7 @@ mod tests {
     }
 
     fn hello(node: NodeId, epoch: u64) -> Frame<Item<()>> {
-        Frame::Hello(Hello { cluster_id: "c".into(), node, epoch })
+        Frame::Hello(Hello { cluster_id: "c".into(), node, epoch, ..Hello::default() })
     }
 
     /// A node that has the first transaction and distrusts what it keeps; whom it asks.

@@ -141,7 +141,7 @@ mod tests {
             .set_roster(0, Roster { epoch: EPOCH, members: (1..=REPLICA).map(member).collect() });
         for node in (1..REPLICA).map(NodeId) {
             machine.peer_up(0, node, 1);
-            let hello = Hello { cluster_id: "c".into(), node, epoch: EPOCH };
+            let hello = Hello { cluster_id: "c".into(), node, epoch: EPOCH, ..Hello::default() };
             machine.frame(0, node, 1, Frame::Hello(hello));
         }
         machine

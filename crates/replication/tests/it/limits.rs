@@ -26,7 +26,7 @@ mod tests {
     }
 
     fn hello(epoch: u64) -> Frame<Item<()>> {
-        Frame::Hello(Hello { cluster_id: "c".into(), node: PEER, epoch })
+        Frame::Hello(Hello { cluster_id: "c".into(), node: PEER, epoch, ..Hello::default() })
     }
 
     fn subscribe(generation: u64, have: VersionVector) -> Frame<Item<()>> {
@@ -36,6 +36,7 @@ mod tests {
             generation,
             newest_hash: None,
             other_hashes: [].into(),
+            prefixes: Vec::new(),
         })
     }
 
@@ -270,8 +271,13 @@ mod tests {
     fn what_is_told_of_nodes_that_are_no_writers_is_forgotten() {
         let mut machine = connected();
         let told = vector(&[(PEER, 2), (NodeId(77), 5)]);
-        let progress =
-            Progress { received: told.clone(), durable: told.clone(), visible: told, epoch: 1 };
+        let progress = Progress {
+            received: told.clone(),
+            durable: told.clone(),
+            visible: told,
+            epoch: 1,
+            ..Progress::default()
+        };
         machine.frame(0, PEER, 1, heartbeat(progress, None));
         let known = machine.progress_of(PEER);
         let believed = vector(&[(PEER, 2)]);
@@ -323,7 +329,12 @@ mod tests {
             machine.set_roster(0, roster(1, &[ME, PEER]));
             machine.peer_up(0, node, 1);
             let cluster_id = cluster_id.to_owned();
-            closed(&machine.frame(0, node, 1, Frame::Hello(Hello { cluster_id, node, epoch: 1 })))
+            closed(&machine.frame(
+                0,
+                node,
+                1,
+                Frame::Hello(Hello { cluster_id, node, epoch: 1, ..Hello::default() }),
+            ))
         };
         assert!(!refused(PEER, "c"));
         assert!(refused(PEER, "d"));

@@ -47,6 +47,8 @@ mod tests {
         /// Two nodes that cannot reach each other, whichever the link is.
         apart: Option<(u32, u32)>,
         closed: usize,
+        /// The bytes of all slices that were sent to the far node.
+        sliced: usize,
     }
 
     #[test]
@@ -62,6 +64,37 @@ mod tests {
         site.run(1_000);
         assert!(site.age_ms() < 600);
         assert_eq!(site.obstacle(), None);
+    }
+
+    #[test]
+    fn a_long_transaction_crosses_a_narrow_link_once() {
+        const BYTES: usize = 330_000;
+        for kbit in [64, 256, 2_000] {
+            let mut site = Site::new();
+            site.link = Link::Narrow(kbit);
+            site.write(1, BYTES);
+            site.write(1, 100);
+            site.run((BYTES * 8 / kbit) as u64 * if kbit < 256 { 20 } else { 13 } / 10 + 500);
+            assert_eq!((site.lag(), site.closed), (0, 0), "{kbit}");
+            assert_eq!(site.logs[&FAR], site.logs[&1]);
+            assert!((BYTES..BYTES * 11 / 10).contains(&site.sliced), "{kbit}: {}", site.sliced);
+        }
+    }
+
+    #[test]
+    fn another_stream_or_writer_sends_the_rest_of_a_long_transaction() {
+        const BYTES: usize = 600_000;
+        let mut site = Site::new();
+        site.link = Link::Narrow(256);
+        site.write(1, BYTES);
+        site.run(7_000);
+        site.close(1, FAR);
+        site.run(7_000);
+        site.apart = Some((1, FAR));
+        site.close(1, FAR);
+        site.run(15_000);
+        assert_eq!(site.logs[&FAR], site.logs[&1]);
+        assert!(site.sliced < BYTES * 12 / 10, "{}", site.sliced);
     }
 
     #[test]
@@ -274,6 +307,7 @@ mod tests {
                 sent: BTreeMap::new(),
                 apart: None,
                 closed: 0,
+                sliced: 0,
             };
             site.run(1_000);
             site
@@ -424,13 +458,21 @@ mod tests {
             for effect in effects {
                 let pair = |peer: NodeId| (at.min(peer.0), at.max(peer.0));
                 if let Effect::Send { peer, frame, .. } = effect {
-                    let data = if let Frame::Batch(it) = &frame { it.concat().len() } else { 0 };
+                    let mut data =
+                        if let Frame::Batch(it) = &frame { it.concat().len() } else { 0 };
+                    if let Frame::Slice(slice) = &frame {
+                        data = slice.bytes.len();
+                        self.sliced += data * usize::from(peer.0 == FAR);
+                    }
                     if let (Frame::Batch(batch), NodeId(FAR)) = (&frame, peer) {
                         self.sent.entry(at).or_default().extend_from_slice(batch);
                     }
                     if self.sessions.contains_key(&pair(peer)) {
                         self.wires.entry((at, peer.0)).or_default().push_back((frame, 250 + data));
                     }
+                } else if let Effect::Decode { peer, session, bytes } = effect {
+                    let batch = Frame::Batch(vec![item(bytes.into())]);
+                    self.input(at, |it, now_ms| it.frame(now_ms, peer, session, batch));
                 } else if let Effect::CloseStream { peer, .. } = effect {
                     self.close(at, peer.0);
                 } else if let Effect::ReadLog { peer, session, from_lsn, max_bytes } = effect {
@@ -462,6 +504,8 @@ mod tests {
             Frame::Heartbeat(heartbeat)
         } else if let Frame::Subscribe(subscribe) = frame {
             Frame::Subscribe(subscribe)
+        } else if let Frame::Slice(slice) = frame {
+            Frame::Slice(slice)
         } else if let Frame::Hello(hello) = frame {
             Frame::Hello(hello)
         } else {

@@ -73,7 +73,7 @@ mod tests {
             let members = [(ME, member.clone()), (PEER, member)].into();
             machine.set_roster(0, Roster { epoch: 1, members });
             machine.peer_up(0, PEER, 1);
-            let hello = Hello { cluster_id: "c".into(), node: PEER, epoch: 1 };
+            let hello = Hello { cluster_id: "c".into(), node: PEER, epoch: 1, ..Hello::default() };
             machine.frame(0, PEER, 1, Frame::Hello(hello));
             Self { machine, now_ms: 0 }
         }

@@ -31,7 +31,7 @@ mod tests {
 
     fn open(machine: &mut Machine, node: NodeId, session: u64) {
         machine.peer_up(0, node, session);
-        let hello = Hello { cluster_id: "c".into(), node, epoch: 1 };
+        let hello = Hello { cluster_id: "c".into(), node, epoch: 1, ..Hello::default() };
         machine.frame(0, node, session, Frame::Hello(hello));
     }
 
@@ -263,6 +263,7 @@ mod tests {
             generation: 1,
             newest_hash: None,
             other_hashes: [].into(),
+            prefixes: Vec::new(),
         };
         let snapshot = |hash| Snapshot { hash: [hash; 32], bytes: 9 };
         assert!(!offers(machine.set_snapshot(0, snapshot(1), 3)));

@@ -39,7 +39,7 @@ mod tests {
         machine.set_roster(0, roster(1, MemberState::Active));
         for peer in [PEER, GONE] {
             machine.peer_up(0, peer, u64::from(peer.0));
-            let hello = Hello { cluster_id: "c".into(), node: peer, epoch: 1 };
+            let hello = Hello { cluster_id: "c".into(), node: peer, epoch: 1, ..Hello::default() };
             machine.frame(0, peer, u64::from(peer.0), Frame::Hello(hello));
         }
         machine.append(Dot::new(ME, 1), &VersionVector::new(), (*b"x").into());
@@ -56,7 +56,8 @@ mod tests {
         durable: &[(NodeId, u64)],
     ) {
         let (received, durable) = (vector(received), vector(durable));
-        let progress = Progress { received, visible: durable.clone(), durable, epoch };
+        let progress =
+            Progress { received, visible: durable.clone(), durable, epoch, ..Progress::default() };
         let heartbeat = Heartbeat { progress: vec![(peer, progress)], ..Heartbeat::default() };
         machine.frame(0, peer, u64::from(peer.0), Frame::Heartbeat(heartbeat));
     }

@@ -124,13 +124,18 @@ mod tests {
     }
 
     fn hello(machine: &mut Machine, peer: u32, epoch: u64) {
-        let hello = Hello { cluster_id: "c".into(), node: NodeId(peer), epoch };
+        let hello = Hello { cluster_id: "c".into(), node: NodeId(peer), epoch, ..Hello::default() };
         machine.frame(0, NodeId(peer), 1, Frame::Hello(hello));
     }
 
     fn report(machine: &mut Machine, peer: u32, about: u32, epoch: u64, has: VersionVector) {
-        let progress =
-            Progress { received: has.clone(), durable: has.clone(), visible: has, epoch };
+        let progress = Progress {
+            received: has.clone(),
+            durable: has.clone(),
+            visible: has,
+            epoch,
+            ..Progress::default()
+        };
         let heartbeat =
             Heartbeat { progress: vec![(NodeId(about), progress)], ..Heartbeat::default() };
         machine.frame(0, NodeId(peer), 1, Frame::Heartbeat(heartbeat));

@@ -7,8 +7,9 @@ mod tests {
     use crdt::{Barrier, Dot, NodeId, VersionVector};
     use replication::{
         Effect, Frame, HEARTBEAT_ALONG_MS, HEARTBEAT_AWAITED_MS, HEARTBEAT_COALESCE_MS,
-        HEARTBEAT_IDLE_MS, Heartbeat, Hello, Item, Member, MemberState, NodeWait, Outcome,
-        Progress, Replication, Role, Roster, Scope, Stage, Subscribe, WaitRequest,
+        HEARTBEAT_IDLE_MS, Heartbeat, Hello, Incarnation, Incarnations, Item, Member, MemberState,
+        NodeWait, Outcome, Progress, Replication, Role, Roster, Scope, Stage, Subscribe,
+        WaitRequest,
     };
 
     const ME: NodeId = NodeId(1);
@@ -30,7 +31,7 @@ mod tests {
     }
 
     fn hello(node: NodeId, epoch: u64) -> Frame<Item<()>> {
-        Frame::Hello(Hello { cluster_id: "c".into(), node, epoch })
+        Frame::Hello(Hello { cluster_id: "c".into(), node, epoch, ..Hello::default() })
     }
 
     fn vector(dots: &[(NodeId, u64)]) -> VersionVector {
@@ -64,8 +65,13 @@ mod tests {
         (about, seq): (NodeId, u64),
     ) -> Vec<Effect<()>> {
         let has = vector(&[(ME, seq)]);
-        let progress =
-            Progress { received: has.clone(), durable: has.clone(), visible: has, epoch };
+        let progress = Progress {
+            received: has.clone(),
+            durable: has.clone(),
+            visible: has,
+            epoch,
+            ..Progress::default()
+        };
         let heartbeat = Heartbeat { progress: vec![(about, progress)], ..Heartbeat::default() };
         machine.frame(0, from, u64::from(from.0), Frame::Heartbeat(heartbeat))
     }
@@ -79,6 +85,7 @@ mod tests {
         effects.iter().find_map(|effect| match effect {
             Effect::WaitOutcome { outcome, .. } => Some(outcome),
             Effect::Apply { .. }
+            | Effect::Decode { .. }
             | Effect::Send { .. }
             | Effect::ReadLog { .. }
             | Effect::ReadSnapshot { .. }
@@ -102,6 +109,26 @@ mod tests {
     fn without_third(epoch: u64) -> Roster {
         use MemberState::{Active, Removed};
         roster(epoch, &[(ME, Active), (PEER, Active), (THIRD, Removed)])
+    }
+
+    #[test]
+    fn only_the_report_of_the_recorded_incarnation_counts() {
+        let (mut machine, copy) = (machine(&[PEER]), Incarnation::default().successor(1));
+        says(&mut machine, PEER, PEER, 1);
+        says(&mut machine, PEER, THIRD, 1);
+        let recorded = Some([(THIRD, copy)].into());
+        machine.set_incarnations(Incarnations { recorded, ..Incarnations::default() });
+        machine.set_roster(0, all_active(2));
+        let (token, scope, stage) = (vector(&[(ME, 1)]), Scope::All, Stage::Visible);
+        let wait = WaitRequest { token, scope, stage, deadline_ms: 9 };
+        assert_eq!(outcome(&machine.wait(0, TICKET, wait)), None);
+        let mut copy_has = |seq| {
+            let visible = vector(&[(ME, seq)]);
+            let has = Progress { visible, epoch: 2, incarnation: copy, ..Progress::default() };
+            let heartbeat = Heartbeat { progress: vec![(THIRD, has)], ..Heartbeat::default() };
+            outcome(&machine.frame(0, PEER, 2, Frame::Heartbeat(heartbeat))).cloned()
+        };
+        assert_eq!([copy_has(0), copy_has(1)], [None, Some(Outcome::Propagated)]);
     }
 
     #[test]
@@ -464,8 +491,14 @@ mod tests {
     /// The peer asks for the transactions of all but these.
     fn subscribe(machine: &mut Machine, exclude: &[NodeId]) {
         let (have, exclude) = (VersionVector::new(), exclude.iter().copied().collect());
-        let subscribe =
-            Subscribe { have, exclude, generation: 1, newest_hash: None, other_hashes: [].into() };
+        let subscribe = Subscribe {
+            have,
+            exclude,
+            generation: 1,
+            newest_hash: None,
+            other_hashes: [].into(),
+            prefixes: Vec::new(),
+        };
         machine.frame(0, PEER, 2, Frame::Subscribe(subscribe));
     }
 

@@ -46,7 +46,9 @@ use super::{
         callers::{Attempt, Callers, Credential},
         json_response::json_response,
         observation::Observation,
-        request::{TOKEN_HEADER, as_signed, body_error, request_context, signable_headers, tokens},
+        request::{
+            IsRead, TOKEN_HEADER, as_signed, body_error, request_context, signable_headers, tokens,
+        },
     },
     listener::{Client, Handler, Limits},
 };
@@ -66,6 +68,7 @@ use crate::{
     service::{
         call::Guard,
         dispatch::{self, Announced, Answer, Dispatcher, Mode, REACH_WITHIN, Route, Until},
+        replies::SHORT_BYTES_MAX,
     },
 };
 
@@ -108,6 +111,8 @@ struct Received<'a> {
     form: Form,
     forwarder: Option<Forwarder>,
     announced: Option<Arc<Announced>>,
+    /// `None` for a request that another node has passed on.
+    client: Option<&'a Client>,
 }
 
 /// The node that answered a call.
@@ -120,7 +125,7 @@ enum Served {
 /// The listener's handler.
 pub struct AwsHttp {
     core: Core,
-    dispatcher: Arc<Dispatcher>,
+    pub(super) dispatcher: Arc<Dispatcher>,
     callers: Callers,
     /// Of requests that nobody signed: they take no room from the others.
     unsigned_bodies: Bodies,
@@ -181,7 +186,17 @@ impl AwsHttp {
         let service = form.service().unwrap_or(Service::Iam);
         let wrong = |error| (service, error);
         let (forwarder, announced) = (None, None);
-        let received = Received { parts, context, body, until, signer, form, forwarder, announced };
+        let received = Received {
+            parts,
+            context,
+            body,
+            until,
+            signer,
+            form,
+            forwarder,
+            announced,
+            client: Some(&client),
+        };
         let cluster = &self.dispatcher.guard.cluster;
         let sequencer = match strict::is_strict(parts.uri.path()) {
             true => strict::other_sequencer(cluster).map_err(wrong)?,
@@ -189,7 +204,9 @@ impl AwsHttp {
         };
         let needs_writer = cluster.local.role == Role::Replica && sts::needs_writer(&received.form);
         if sequencer.is_none() && !needs_writer {
-            return Ok(Served::Here(self.run(received, request_id, (held, share, client)).await));
+            return Ok(Served::Here(
+                self.run(received, request_id, (held, share, client.clone())).await,
+            ));
         }
         // Only the other node authenticates the request.
         let share = share.map_or_else(|| self.unsigned_slot(client.address.ip()), Ok);
@@ -274,7 +291,8 @@ impl AwsHttp {
         received: Received<'_>,
         request_id: &str,
     ) -> Result<Box<dispatch::Request>, (Service, ApiError)> {
-        let Received { parts, mut context, body, until, signer, form, forwarder, .. } = received;
+        let Received { parts, mut context, body, until, signer, form, forwarder, client, .. } =
+            received;
         let service = form.service().unwrap_or(Service::Iam);
         let wrong = |error| (service, error);
         let token = tokens(parts);
@@ -299,6 +317,7 @@ impl AwsHttp {
                 let caller =
                     self.callers.identify(Credential::Signature(&signed), attempt, catch_up);
                 let caller = caller.await.map_err(wrong)?;
+                client.map_or(Ok(()), |it| self.callers.seat(it, &caller)).map_err(wrong)?;
                 let admitted = self.callers.authenticator.rate_limits.admit_call(&caller);
                 admitted.map_err(|throttled| wrong(throttled.for_query_api()))?;
                 Some(caller)
@@ -380,12 +399,17 @@ impl AwsHttp {
         request_id: String,
         observation: Observation,
     ) -> Response<Full<Bytes>> {
-        let Answer { body, content_type, status, token, action, code, contested, fenced } = answer;
+        let Answer { body, content_type, status, token, action, code, contested, fenced, is_read } =
+            answer;
         observation.finish_as(action, self.core.metrics(), code);
         tracing::debug!(request_id, action, code, "answered");
         let mut response = Response::new(Full::from(body));
         // Codes come from the table of errors; each is a status.
         *response.status_mut() = StatusCode::from_u16(status).unwrap_or_default();
+        // An extension costs an allocation.
+        if is_read && response.body().size_hint().lower() > SHORT_BYTES_MAX as u64 {
+            response.extensions_mut().insert(IsRead);
+        }
         let headers = response.headers_mut();
         headers.insert(header::CONTENT_TYPE, HeaderValue::from_static(content_type));
         let contested: Vec<String> = contested.iter().map(ToString::to_string).collect();

@@ -31,6 +31,7 @@ mod sequencer;
 mod streams;
 mod sts;
 mod unfit;
+mod unread;
 
 use std::sync::Arc;
 

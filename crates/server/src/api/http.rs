@@ -7,13 +7,16 @@ use bytes::Bytes;
 use futures_util::future::Either;
 use http::{HeaderValue, Method, Request, Response, StatusCode, header, request::Parts};
 use http_body_util::{BodyExt as _, Full};
-use hyper::body::Incoming;
+use hyper::body::{Body as _, Incoming};
 
 use super::{
     aws::{self, AwsHttp},
     checks::{self, ChecksHttp},
     console::Console,
-    edge::{json_response::json_error, request::not_found},
+    edge::{
+        json_response::json_error,
+        request::{IsRead, not_found},
+    },
     gateways::{GatewaysHttp, Protocol},
     listener::{Client, Handler},
     operations::{OperationsHttp, Route},
@@ -25,6 +28,10 @@ use crate::{
     engine::handle::Core,
     observability::{conventions::HttpRequest, traces},
     runtime::random,
+    service::{
+        Error,
+        replies::{SHORT_BYTES_MAX, keeping},
+    },
 };
 
 /// The time for which the node discards a refused request's body.
@@ -77,12 +84,37 @@ impl Handler for Routes {
 }
 
 impl Routes {
-    // Each branch is boxed, so that a request allocates only the future that it needs.
+    /// Answers within the limits on an address's requests and on an account's unread replies.
     async fn route(&self, client: Client, request: Request<Incoming>) -> Response<Full<Bytes>> {
         if let Err(throttled) = self.rate_limits.admit_address(client.address.ip()) {
             return Box::pin(refuse(request, &throttled.into(), &throttled.for_query_api())).await;
         }
+        let (parts, body) = request.into_parts();
+        let shape = Shape::of(&parts);
+        let is_read = parts.method == Method::GET && !matches!(shape, Shape::Query(..))
+            || is_decision(parts.uri.path());
+        let response = self.answer(client.clone(), Request::from_parts(parts, body)).await;
+        let bytes = usize::try_from(response.body().size_hint().lower()).unwrap_or(usize::MAX);
+        let account = (bytes > SHORT_BYTES_MAX).then(|| client.account()).flatten();
+        match account.map(|account| self.aws.dispatcher.replies.room(account, bytes)) {
+            Some(Ok(room)) => {
+                response.map(|body| keeping(body.into_inner().unwrap_or_default(), room).into())
+            }
+            Some(Err(error)) if is_read || response.extensions().get::<IsRead>().is_some() => {
+                shape.refusal(&Error::throttled(error.clone()).api, &error)
+            }
+            Some(Err(_)) | None => response,
+        }
+    }
+
+    // Each branch is boxed, so that a request allocates only the future that it needs.
+    async fn answer(
+        &self,
+        client: Client,
+        mut request: Request<Incoming>,
+    ) -> Response<Full<Bytes>> {
         if Console::serves(request.uri().path()) {
+            request.extensions_mut().insert(client.clone());
             return Box::pin(self.console.handle(client, request)).await;
         }
         if is_browser_at_root(&request) {

@@ -10,6 +10,7 @@
 mod connection;
 mod port;
 mod proxies;
+mod seats;
 mod streamed;
 
 use std::{net::SocketAddr, sync::Arc, time::Duration};
@@ -22,15 +23,12 @@ use rpc::{
     bodies::BodyLimits,
     shares::{Share, Shares},
 };
-use tokio::{
-    net::TcpListener,
-    sync::{Notify, OwnedSemaphorePermit, Semaphore},
-    task::JoinSet,
-};
+use tokio::{net::TcpListener, sync::Notify, task::JoinSet};
 
 pub(crate) use self::port::{Port, UnixPort};
 pub use self::proxies::Proxies;
 pub(crate) use self::proxies::{FORWARDED_FOR, Sender};
+use self::seats::{Seat, Seats};
 pub use self::streamed::StreamedBody;
 use crate::{
     crypto::server_certificate::Certificate, observability::metrics::Count, runtime::shutdown::Stop,
@@ -39,7 +37,7 @@ use crate::{
 /// What clients may take up.
 #[derive(Clone, Copy, Debug)]
 pub struct Limits {
-    /// Connections that are served at a time; further ones wait to be accepted.
+    /// Connections that are served at a time. A sixteenth more get one request each.
     pub connections_max: usize,
     /// Of these, connections of one address; further ones are hung up on.
     pub address_connections_max: usize,
@@ -113,22 +111,27 @@ pub struct Client {
     pub secure: bool,
     /// The address and the transport of the connection itself.
     connection: (SocketAddr, bool),
-    _place: Arc<(OwnedSemaphorePermit, Share)>,
+    place: Arc<(Seat, Share)>,
 }
 
 impl Client {
     /// Returns a client in this process, which no listener counts.
     pub(crate) fn local() -> Self {
         let address = SocketAddr::from((std::net::Ipv4Addr::LOCALHOST, 0));
-        let permit = Arc::new(Semaphore::new(1)).try_acquire_owned().expect("it has one permit");
-        let place = Arc::new((permit, Shares::new(1).none(address.ip())));
-        Self {
-            address,
-            is_proxy: false,
-            secure: false,
-            connection: (address, false),
-            _place: place,
-        }
+        let seats = Seats::new(1);
+        let seat = seats.seat(seats.try_permit().expect("it has one permit"));
+        let place = Arc::new((seat, Shares::new(1).none(address.ip())));
+        Self { address, is_proxy: false, secure: false, connection: (address, false), place }
+    }
+
+    /// Counts the connection for an account. A full listener refuses an account that has its share.
+    pub(crate) fn seat(&self, account: model::AccountId) -> Result<(), aws_api::ApiError> {
+        self.place.0.give_to(account)
+    }
+
+    /// Returns the account of the last authenticated request.
+    pub(crate) fn account(&self) -> Option<model::AccountId> {
+        self.place.0.account()
     }
 
     /// Returns the other end of the connection, ignoring the forwarding headers.
@@ -183,7 +186,7 @@ pub(crate) async fn serve_port(
     let shared = Arc::new(Shared { handler, limits, transport, crowded: Notify::new() });
     let (mut evictions, mut refused) = (tokio::time::interval(EVICT_EVERY), false);
     evictions.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Skip);
-    let permits = Arc::new(Semaphore::new(limits.connections_max));
+    let seats = Seats::new(limits.connections_max);
     let shares = Shares::new(limits.address_connections_max);
     let mut connections = JoinSet::new();
     loop {
@@ -201,7 +204,7 @@ pub(crate) async fn serve_port(
                 }
                 continue;
             }
-            accepted = accept(&listener, &permits, &shares, &shared) => accepted,
+            accepted = accept(&listener, &seats, &shares, &shared) => accepted,
         };
         match accepted {
             Ok(Some((stream, client))) => {
@@ -224,8 +227,7 @@ pub(crate) async fn serve_port(
             log_panic(ended);
         }
         // A call whose client has hung up keeps its permit until it is done.
-        let all = u32::try_from(limits.connections_max).unwrap_or(u32::MAX);
-        drop(permits.acquire_many(all).await);
+        seats.until_all_are_free().await;
     });
     if drained.await.is_err() {
         tracing::warn!(open = connections.len(), "closing connections that did not finish");
@@ -235,21 +237,18 @@ pub(crate) async fn serve_port(
 /// Returns the next connection, or `None` if its address is at its cap.
 async fn accept<P: Port>(
     listener: &P,
-    permits: &Arc<Semaphore>,
+    seats: &Seats,
     shares: &Arc<Shares>,
     shared: &Shared<impl Handler>,
 ) -> std::io::Result<Option<(P::Stream, Client)>> {
-    let permit = Arc::clone(permits).acquire_owned().await.expect("it is never closed");
+    let permit = seats.next_permit().await;
     let (stream, address) = listener.next(shared.limits.answer_within).await?;
     let mut share = shares.none(address.ip());
     if !shared.transport.proxies.trusts(address.ip()) && !share.grow(1) {
         return Ok(None);
     }
-    let (connection, place) = ((address, false), Arc::new((permit, share)));
-    Ok(Some((
-        stream,
-        Client { address, is_proxy: false, secure: false, connection, _place: place },
-    )))
+    let (connection, place) = ((address, false), Arc::new((seats.seat(permit), share)));
+    Ok(Some((stream, Client { address, is_proxy: false, secure: false, connection, place })))
 }
 
 fn log_panic(ended: Result<(), tokio::task::JoinError>) {

@@ -15,7 +15,7 @@ use super::{
         callers::Callers,
         json_response::{json_error, json_response},
         observation::Observation,
-        request::check_post,
+        request::{IsRead, check_post},
     },
     listener::Client,
 };
@@ -62,7 +62,12 @@ impl OperationsHttp {
         let answer = self.answer(route, &client, &parts, body).instrument(observation.span()).await;
         let code = answer.as_ref().map_or_else(|error| error.code, |_| "ok");
         observation.finish(self.callers.metrics(), code);
-        answer.map_or_else(|error| json_error(&error), |body| json_response(200, body))
+        let mut response =
+            answer.map_or_else(|error| json_error(&error), |body| json_response(200, body));
+        if route.0.effect == Effect::Read {
+            response.extensions_mut().insert(IsRead);
+        }
+        response
     }
 
     async fn answer(
@@ -89,7 +94,7 @@ impl OperationsHttp {
             Error::invalid(format!("The body must be a request in JSON, as UTF-8: {cause}"))
         })?;
         drop(body);
-        let reply = function(call, &request, &self.resources).await?;
+        let reply = row.run(function, (call, &request), &self.resources).await?;
         Ok(json::from_protobuf(output, &reply).map_err(Error::internal)?.to_string())
     }
 }

@@ -106,6 +106,7 @@ fn refusal_text(refusal: ControlRefusal) -> &'static str {
         }
         ControlRefusal::CaChanged => "a concurrent rotation changed the CA or its key: try again",
         ControlRefusal::NamesBehind => "this node lacks entities whose names are settled",
+        ControlRefusal::Superseded => "a copy of the node's data directory has taken its place",
         ControlRefusal::Malformed => "the cluster refuses an invalid command",
         ControlRefusal::Unspecified => "the cluster refuses, for a reason that this version lacks",
     }

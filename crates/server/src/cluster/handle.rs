@@ -38,6 +38,7 @@ use crate::{
     engine::{
         data_dir::LocalNode,
         handle::{Core, Execute, Stopping},
+        lineage::Lineage,
     },
     runtime::random,
 };
@@ -53,6 +54,9 @@ pub struct Cluster {
     pub control: Arc<ControlPlane<Rules>>,
     /// This node's id, role and certificate.
     pub local: LocalNode,
+    /// This process's incarnation, as it was at the start.
+    pub(crate) lineage: Lineage,
+    pub(super) refused_copies: super::membership::claim::Refused,
     /// Sends requests to writers.
     pub writers: WriterClient,
     /// This node's data directory.
@@ -113,6 +117,8 @@ impl Cluster {
             data_dir: data_dir.to_owned(),
             leaving: Leaving::new(data_dir.to_owned(), local.leaving),
             local,
+            lineage: Lineage::default(),
+            refused_copies: Default::default(),
             grpc_listener: config::Listen::default().grpc,
             followers: Default::default(),
             keks: None,
@@ -166,6 +172,11 @@ impl Cluster {
     /// Returns the control state that Raft has applied on this node.
     pub(crate) fn rules(&self) -> Arc<Rules> {
         self.control.watch().borrow().clone()
+    }
+
+    /// Whether this process's end says anything about its node. That of a mere copy does not.
+    pub(crate) fn may_confirm_stop(&self) -> bool {
+        self.lineage.is_in_place() || self.core.peek(Node::may_connect).unwrap_or(false)
     }
 
     /// How to reach another node.
@@ -265,6 +276,7 @@ pub fn raft_peers(cluster: &Arc<Cluster>) -> Peers {
             let owner = match &command.command {
                 Some(Change::SetLease(lease)) => node.control().node(NodeId(lease.node)),
                 Some(Change::UpdateNode(update)) => node.control().node(NodeId(update.node)),
+                Some(Change::TakeOver(take)) => node.control().node(NodeId(take.node)),
                 Some(_) | None => None,
             };
             let owner = owner.filter(|it| !is_writer(it) && caller.is_some_and(is_writer));

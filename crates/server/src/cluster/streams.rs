@@ -19,7 +19,7 @@ use std::{
 
 use backon::{BackoffBuilder as _, ExponentialBuilder};
 use crdt::NodeId;
-use node::{Input, Node, NodeState, Role};
+use node::{Incarnation, Input, Node, NodeState, Role};
 use rpc::{
     MESSAGE_BYTES_MAX,
     arrivals::Arrivals,
@@ -50,6 +50,9 @@ const GOOD_AFTER: Duration = Duration::from_secs(10);
 const WARN_AFTER: Duration = Duration::from_secs(5);
 /// The least time between two signs of life from a frame that is still arriving.
 const BYTES_EVERY: Duration = Duration::from_millis(50);
+/// The header with the dialer's incarnation. A copy's stream must not displace the original's, so
+/// the writer needs it before the first frame.
+const INCARNATION: &str = "writ-incarnation";
 const STREAM_PATH: &str = "/writ.v1.Replication/Stream";
 
 /// Keeps one dialer for each node that this one has to dial, until told to stop.
@@ -119,6 +122,9 @@ async fn dial(cluster: Arc<Cluster>, peer: NodeId, address: String) {
         Ok(dialer) => dialer,
         Err(error) => return tracing::error!(peer = peer.0, %error, "a peer cannot be dialed"),
     };
+    if cluster.core.until(Node::may_connect).await.is_err() {
+        return;
+    }
     let mut pauses = PAUSES.build();
     let mut outage = Outage::since(Instant::now());
     loop {
@@ -210,7 +216,8 @@ async fn stream_to(
     // sent, so the first frame is the node's hello. There is room for a batch and the heartbeat
     // behind it, so that they leave together.
     let (sender, receiver) = mpsc::channel(2);
-    let request = Request::new(ReceiverStream::new(receiver));
+    let mut request = Request::new(ReceiverStream::new(receiver));
+    request.metadata_mut().insert(INCARNATION, cluster.lineage.own().0.into());
     let inbound = client.stream(request).await.map_err(|status| unreached(text(&status)))?;
     let (session, mut frames) = cluster.core.peer_up(peer).await?;
     tracing::info!(peer = peer.0, "a stream was opened");
@@ -368,6 +375,12 @@ impl Replication for Streams {
         let peer = member.ok_or_else(refused)?.node;
         if peer.0 == self.cluster.local.node {
             return Err(Status::permission_denied("the certificate is this node's own"));
+        }
+        let incarnation = request.metadata().get(INCARNATION);
+        let incarnation = incarnation.and_then(|it| it.to_str().ok()?.parse().ok());
+        let incarnation = Incarnation(incarnation.unwrap_or_default());
+        if !self.cluster.core.peek(|node| node.admits(peer, incarnation)).map_err(stopping)? {
+            return Err(Status::permission_denied("one end may be a copy of another process"));
         }
         let (session, frames) = self.cluster.core.peer_up(peer).await.map_err(stopping)?;
         tracing::info!(peer = peer.0, "a stream was opened");

@@ -10,6 +10,7 @@ pub(super) mod copy;
 pub mod embedded;
 mod error;
 mod host;
+mod incarnation;
 mod last_copy;
 mod listeners;
 mod probes;
@@ -56,6 +57,7 @@ use crate::{
         feed::Saved,
         handle::{self, Core},
         huge_pages, last_contact,
+        lineage::Lineage,
         snapshots::{self, Preloaded},
         starts,
     },
@@ -171,8 +173,9 @@ async fn serve(
     probes: &Probes,
     (signal, on_start): (LocalBoxFuture<'_, ()>, OnStart),
 ) -> Result<(), ServerError> {
-    let Ready { home, store, ahead: _, kek, init } = ready;
-    let metrics = probes.metrics.clone();
+    let Ready { mut home, store, ahead: _, kek, init } = ready;
+    let begun = incarnation::begin(config, (&mut home, &mut node), &store, init.is_some());
+    let (lineage, metrics) = (listeners.refuse_grpc_during(begun).await?, probes.metrics.clone());
     // Discovery must see the keys that a rotation adds and replaces.
     let kek = discovery.as_ref().map_or(kek, |discovery| discovery.keks());
     let archive = Archive::open(config, &node, store.handle(), kek.clone());
@@ -180,14 +183,13 @@ async fn serve(
     prepare_node(&mut node, config)?;
     let (core, task) =
         handle::with_feed(node, store.handle(), metrics.clone(), Clock::start(), changes);
-    let mut panics = listeners.host.panics();
-    let mut core_task = tokio::spawn(task.run());
+    let (mut panics, mut core_task) = (listeners.host.panics(), tokio::spawn(task.run()));
     let control = Arc::new(start_raft(config, &home, store.handle()).await?);
     become_member(config, &home, &control, init).await?;
     let (audit, mut trail) = audit::start_lazily(config, &home, store.handle(), &metrics).await?;
     let audit = audit.map(Arc::new);
     let cluster = Cluster::new(core.clone(), control.clone(), home, &config.data_dir);
-    let cluster = configure(cluster, (config, &listeners), kek.clone(), archive);
+    let cluster = configure((cluster, lineage), (config, &listeners), kek.clone(), archive);
     let renewer = Renewer::start(&cluster, config, kek.clone(), discovery.clone()).await;
     let (stopper, stop) = shutdown::pair();
     let mut tasks = background::spawn(&cluster, kek.clone(), config, &store.handle(), &stop);
@@ -245,7 +247,7 @@ async fn serve(
 }
 
 fn configure(
-    mut cluster: Cluster,
+    (mut cluster, lineage): (Cluster, Lineage),
     (config, listeners): (&Config, &Listeners),
     keks: Option<Arc<Keks>>,
     archive: Option<Arc<Archive>>,
@@ -254,7 +256,7 @@ fn configure(
     cluster.certificate_lifetime_s = config.cluster.certificate_lifetime_s;
     cluster.replica_names.clone_from(&config.tls.replica_names);
     cluster.shared_issuers = config.web_identity.shared().unwrap_or_default();
-    (cluster.keks, cluster.archive) = (keks, archive);
+    (cluster.keks, cluster.archive, cluster.lineage) = (keks, archive, lineage);
     Arc::new(cluster)
 }
 
@@ -271,6 +273,9 @@ async fn sign_off(
     ended?;
     if let Some(archive) = &cluster.archive {
         archive.close(cluster).await;
+    }
+    if let Err(error) = Lineage::note_stop(&config.data_dir, config.node.role) {
+        tracing::warn!(%error, "cannot record the clean stop");
     }
     if config.cluster.leave_on_stop {
         replacement::leave(cluster, &config.data_dir).await?;

@@ -36,7 +36,7 @@ const KEY_FILE: &str = "node.key";
 const ROSTER_FILE: &str = "first-roster.pb";
 /// Holds the reason why the node must never start again.
 pub const FENCE_FILE: &str = "fenced";
-/// There while the node has joined and has not served yet.
+/// Exists while the node has not served since it joined, or since its data was copied.
 const NEWCOMER_FILE: &str = "newcomer";
 /// The roster under which the node was to be removed last.
 const LEAVING_FILE: &str = "leaving";
@@ -264,7 +264,7 @@ impl LocalNode {
         let roster = v1::JoinReply { roster: first_roster.clone(), ..v1::JoinReply::default() };
         write(data_dir, ROSTER_FILE, &roster.encode_to_vec())?;
         if self.is_newcomer {
-            write(data_dir, NEWCOMER_FILE, b"this node has joined and has not served yet\n")?;
+            remember_newcomer(data_dir)?;
         }
         self.save_node(data_dir)
     }
@@ -297,6 +297,10 @@ pub(crate) fn save_certificates(
 ) -> Result<(), DataDirError> {
     write(data_dir, CHAIN_FILE, chain_pem.as_bytes())?;
     write(data_dir, CA_FILE, ca_pem.as_bytes())
+}
+
+pub(super) fn remember_newcomer(data_dir: &Path) -> Result<(), DataDirError> {
+    write(data_dir, NEWCOMER_FILE, b"this node has not caught up since it joined or moved\n")
 }
 
 /// The node serves: it is no newcomer when it starts again.

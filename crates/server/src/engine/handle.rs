@@ -70,6 +70,7 @@ pub const FRAME_BYTES_MAX: usize = 16 << 20;
 pub const CONFLICT_EVENTS_MAX: usize = 1024;
 
 /// What the task is sent.
+#[expect(clippy::large_enum_variant, reason = "a box would cost an allocation for each frame")]
 enum Message {
     Input {
         input: Input,
@@ -444,6 +445,8 @@ impl Core {
             | Input::Resubmit { .. }
             | Input::Survey
             | Input::CaughtUp
+            | Input::Claimed(_)
+            | Input::Superseded { .. }
             | Input::ServeStale { .. }
             | Input::Tick => None,
         };

@@ -10,6 +10,8 @@ pub(crate) mod gate;
 pub mod handle;
 pub(crate) mod huge_pages;
 pub(crate) mod last_contact;
+pub(crate) mod lineage;
+pub(crate) mod positions;
 pub mod scrub;
 pub mod snapshots;
 pub(crate) mod starts;

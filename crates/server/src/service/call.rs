@@ -121,6 +121,11 @@ impl Call {
         Self::new(guard, Requester::Caller(Box::new(caller.clone()), request.clone()))
     }
 
+    /// Returns the caller's account. The operator has none.
+    pub(crate) fn account(&self) -> Option<model::AccountId> {
+        self.requester.account()
+    }
+
     /// Uses the id that the protocol sends to the client.
     pub(crate) fn with_id(self, request_id: &str) -> Self {
         Self { request_id: request_id.to_owned(), ..self }

@@ -9,6 +9,7 @@
 mod absence;
 mod instance;
 mod passwords;
+mod query;
 mod strict;
 mod until;
 mod withdraw;
@@ -23,20 +24,18 @@ use aws_api::{
     protocol::{form::Form, json::Format},
     sigv4::AuthError,
 };
-use identity::{
-    Caller, Command, ConflictId, Issue, MfaRefusal, Query, Reply, RequestContext,
-    usage::credential_report::{Generated, Report},
-};
+use identity::{Caller, Command, ConflictId, Issue, MfaRefusal, Reply, RequestContext};
 use model::AccountId;
 use node::{Refusal, Scope, WaitOutcome};
 use tracing::Instrument as _;
 
-use self::passwords::{guess, hash_passwords, too_many};
+use self::{passwords::{guess, hash_passwords, too_many}, query::answer};
 pub(crate) use self::strict::{Announced, finish_wait};
 pub(super) use self::until::read_everywhere;
 use super::{
     Error,
     call::{Guard, Written, with_ctx},
+    replies::{Layer, Read, Replies},
 };
 use crate::{
     audit::{
@@ -54,7 +53,7 @@ use crate::{
     engine::handle::{Core, Execute, Stopping},
     runtime::clock,
     usage::{
-        credential_reports::{NoReport, ReportCache},
+        credential_reports::ReportCache,
         service_uses::ServiceUses,
     },
 };
@@ -65,6 +64,7 @@ pub const REACH_WITHIN: Duration = Duration::from_secs(5);
 /// The state that the execution of calls needs.
 pub struct Dispatcher {
     pub(crate) guard: Arc<Guard>,
+    pub(crate) replies: Replies,
     pub(super) federation: Federation,
     throttle: Throttle,
     used_proofs: UsedProofs,
@@ -81,8 +81,9 @@ impl Dispatcher {
     ) -> Self {
         let (throttle, reports) = (Throttle::default(), ReportCache::default());
         let used_proofs = UsedProofs::default();
+        let replies = Replies::new(cluster.core.metrics());
         let guard = Arc::new(Guard::new(cluster, audit, service_uses));
-        Self { guard, federation, throttle, used_proofs, reports }
+        Self { guard, replies, federation, throttle, used_proofs, reports }
     }
 }
 
@@ -151,6 +152,8 @@ pub struct Answer {
     pub contested: Vec<ConflictId>,
     /// The read replicas that the call's wait reported as fenced.
     pub fenced: Vec<crdt::NodeId>,
+    /// Whether the call had no effect, so that a listener may still refuse it.
+    pub is_read: bool,
 }
 
 /// A reply, the token of the state that it is from, and the conflicts about what it shows.
@@ -159,11 +162,13 @@ struct Done {
     token: String,
     contested: Vec<ConflictId>,
     fenced: Vec<crdt::NodeId>,
+    /// A long read keeps its turn until its reply is rendered.
+    turn: Option<tokio::sync::OwnedSemaphorePermit>,
 }
 
 impl From<(Reply, String)> for Done {
     fn from((reply, token): (Reply, String)) -> Self {
-        Self { reply, token, contested: Vec::new(), fenced: Vec::new() }
+        Self { reply, token, contested: Vec::new(), fenced: Vec::new(), turn: None }
     }
 }
 
@@ -257,8 +262,10 @@ async fn recorded(
         Ok(recording) => (recording, parsed),
         Err(error) => (None, Err(error.api)),
     };
+    let read = caller.filter(|_| matches!(&parsed, Ok(Call::Query(query)) if !query.issues()));
+    let read = read.map(|caller| Read(caller.account, Layer::Aws, action));
     let may_wait = request.until != Until::default() || matches!(route.mode, Mode::Strict(_));
-    let account = request.caller.as_ref().filter(|_| may_wait).map(|caller| caller.account);
+    let account = caller.filter(|_| may_wait).map(|caller| caller.account);
     let (_place, parsed) = match account.map(|account| guard.waiting.admit(account)).transpose() {
         Ok(place) => (place, parsed),
         Err(error) => (None, Err(error)),
@@ -274,11 +281,8 @@ async fn recorded(
     let converted = result.as_ref().ok().filter(|_| format.converts(service));
     let converted = converted.map(|done| aws_api::render_json(action, &done.reply, &request_id));
     let (answer, error) = match result {
-        Ok(Done { reply, token, contested, fenced }) => {
-            let body = aws_api::render(service, action, &reply, &request_id);
-            let (content_type, status) = (format.content_type(service), 200);
-            let code = "ok";
-            (Answer { body, content_type, status, token, action, code, contested, fenced }, None)
+        Ok(done) => {
+            (rendered(dispatcher, (service, action, format), done, read, &request_id), None)
         }
         Err(Refused { error, token }) => (
             refused(dispatcher, service, format, action, &error, token, &request_id).await,
@@ -290,6 +294,29 @@ async fn recorded(
         audit::call::end(guard.audit.as_deref(), recording, outcome, &answer.token).await;
     }
     (Answer { body: converted.unwrap_or(answer.body), ..answer }, error)
+}
+
+fn rendered(
+    dispatcher: &Dispatcher,
+    (service, action, format): (Service, &'static str, Format),
+    Done { reply, token, contested, fenced, turn: _turn }: Done,
+    read: Option<Read>,
+    request_id: &str,
+) -> Answer {
+    let body = aws_api::render(service, action, &reply, request_id);
+    read.inspect(|read| dispatcher.replies.built(*read, body.len()));
+    let (content_type, is_read) = (format.content_type(service), read.is_some());
+    Answer {
+        body,
+        content_type,
+        status: 200,
+        token,
+        action,
+        code: "ok",
+        contested,
+        fenced,
+        is_read,
+    }
 }
 
 /// The answer to what is refused before anybody is known to ask.
@@ -335,6 +362,7 @@ async fn refused(
         code,
         contested: Vec::new(),
         fenced: Vec::new(),
+        is_read: false,
     }
 }
 
@@ -452,7 +480,7 @@ async fn write_and_wait(
         Box::pin(withdraw::withdraw(&dispatcher.guard, call, &reply, &mut refused)).await;
         return Err(refused);
     }
-    Ok(Done { reply, token, contested: Vec::new(), fenced })
+    Ok(Done { fenced, ..(reply, token).into() })
 }
 
 /// Waits until this node has what a token stands for.
@@ -461,66 +489,6 @@ async fn write_and_wait(
 /// When the token is none, or that takes too long.
 pub async fn reached(core: &Core, token: &str) -> Result<(), ApiError> {
     core.reached(token, REACH_WITHIN).await.map_err(|error| Error::from(error).api)
-}
-
-async fn answer(
-    dispatcher: &Dispatcher,
-    request: &Request,
-    caller: &Caller,
-    query: &Query,
-) -> Result<Done, Refused> {
-    let read = with_ctx(caller, &request.context, |node, ctx| {
-        let result = identity::query(node.identity(), ctx, query);
-        let contested = |reply| node.identity().contested_in(caller.account, query, reply);
-        let contested = result.as_ref().map(contested).unwrap_or_default();
-        (result, contested)
-    });
-    let ((result, contested), token) = dispatcher.guard.cluster.core.answer(read).await?;
-    let reply = result.map_err(|error| aws_api::error_of(&error));
-    let reply =
-        reply.and_then(|reply| with_report(dispatcher, caller.account, reply)).and_then(signed);
-    match reply {
-        Ok(reply) => Ok(Done { reply, token, contested, fenced: Vec::new() }),
-        Err(error) => Err(Refused { error, token: Some(token) }),
-    }
-}
-
-/// Keeps a credential report that was made, and puts that which is kept into the answer that is to
-/// have it.
-fn with_report(
-    dispatcher: &Dispatcher,
-    account: AccountId,
-    reply: Reply,
-) -> Result<Reply, ApiError> {
-    if let Reply::GenerateCredentialReport(Generated::New(report)) = &reply
-        && !dispatcher.reports.keep(account, report.clone())
-    {
-        return Ok(Reply::GenerateCredentialReport(Generated::Kept));
-    }
-    if let Reply::GetCredentialReport(Report::Allowed) = &reply {
-        let report = dispatcher.reports.get(account, clock::wall()).map_err(no_report)?;
-        return Ok(Reply::GetCredentialReport(Report::Kept(report)));
-    }
-    Ok(reply)
-}
-
-/// Signs the token that an answer is to have.
-fn signed(reply: Reply) -> Result<Reply, ApiError> {
-    let Reply::GetWebIdentityToken(token) = reply else { return Ok(reply) };
-    let signed = outbound_federation::signed(token);
-    let failed = |_| ApiError::service_failure(Service::Sts, "The token's signing key is invalid");
-    signed.map(Reply::GetWebIdentityToken).map_err(failed)
-}
-
-fn no_report(why: NoReport) -> ApiError {
-    match why {
-        NoReport::NotPresent => ApiError::report_not_present(
-            "No report is present. Use GenerateCredentialReport to make one at this node.",
-        ),
-        NoReport::Expired => ApiError::report_expired(
-            "The report is older than four hours. Use GenerateCredentialReport to make a new one.",
-        ),
-    }
 }
 
 async fn write(

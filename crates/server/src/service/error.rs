@@ -58,6 +58,11 @@ impl Kind {
 }
 
 impl Error {
+    /// Converts the Query API's error for throttling, which has the status 400.
+    pub(crate) fn throttled(error: ApiError) -> Self {
+        Self { kind: Kind::Throttled, api: ApiError { status: 429, ..error } }
+    }
+
     pub(crate) fn invalid(cause: impl ToString) -> Self {
         ApiError::invalid_input(cause.to_string()).into()
     }

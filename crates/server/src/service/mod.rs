@@ -26,6 +26,7 @@ pub(crate) mod offboarding;
 pub(crate) mod operations;
 pub(crate) mod overview;
 pub(crate) mod reads;
+pub(crate) mod replies;
 pub mod sign_in;
 pub(crate) mod status;
 pub(crate) mod trail;

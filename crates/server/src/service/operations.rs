@@ -20,7 +20,12 @@ use model::Credential;
 use wire::{Message, v1};
 
 pub(crate) use self::table::OPERATIONS;
-use super::{Call, Error, call::Guard, dispatch::Dispatcher};
+use super::{
+    Call, Error,
+    call::Guard,
+    dispatch::Dispatcher,
+    replies::{Layer, Read},
+};
 use crate::crypto::{kek::Keks, server_certificate::ServerCertificate};
 
 /// The description of one operation.
@@ -92,6 +97,21 @@ impl Row {
     /// Whether `writ status` and `writ doctor` need this operation from every member.
     pub(crate) fn is_diagnosis(&self) -> bool {
         self.service == "Cluster" && self.effect == Effect::Read || self.name == "DescribeReplica"
+    }
+
+    /// Runs the row's function. A read that had a long reply first waits for its turn.
+    pub(crate) async fn run(
+        &self,
+        function: Function,
+        (call, request): (Call, &[u8]),
+        resources: &Resources,
+    ) -> Result<Vec<u8>, Error> {
+        let account = call.requester.account().filter(|_| self.effect == Effect::Read);
+        let Some(account) = account else { return function(call, request, resources).await };
+        let (replies, read) =
+            (&resources.dispatcher.replies, Read(account, Layer::Operation, self.name));
+        let _turn = replies.turn(read).await.map_err(Error::throttled)?;
+        function(call, request, resources).await.inspect(|reply| replies.built(read, reply.len()))
     }
 
     /// Refuses an API key that this operation does not accept.

@@ -43,8 +43,7 @@ pub(crate) async fn query(
 }
 
 fn reply(answer: Answer) -> v1::QueryReply {
-    let Answer { body, content_type: _, status, token, action: _, code: _, contested, fenced: _ } =
-        answer;
+    let Answer { body, status, token, contested, .. } = answer;
     v1::QueryReply {
         status: u32::from(status),
         xml: body.into_bytes(),
@@ -91,6 +90,7 @@ mod tests {
             code: "ok",
             contested: vec![id.parse().unwrap()],
             fenced: Vec::new(),
+            is_read: true,
         };
         assert_eq!(reply(answer).contested, [id]);
     }

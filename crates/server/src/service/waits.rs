@@ -8,7 +8,6 @@ use std::{
     time::{Duration, Instant},
 };
 
-use aws_api::ApiError;
 use crdt::{Dot, VersionVector, covers};
 use identity::{
     NameVerdict, NamesOf,
@@ -47,7 +46,7 @@ pub(crate) async fn begin(call: Call, request: &v1::WaitRequest) -> Result<Begun
     let (core, tokens) = (&call.guard.cluster.core, request.consistency_token.as_str());
     let account = call.requester.account();
     let place = account.map(|account| call.guard.waiting.admit(account)).transpose();
-    let place = place.map_err(|error| ApiError { status: 429, ..error })?;
+    let place = place.map_err(Error::throttled)?;
     // A caller that is already authorized gets progress at once, however far behind this node is.
     if call.authorize(&WAIT, "").await.is_err() {
         call.authorize(&WAIT, tokens).await?;

@@ -100,6 +100,7 @@ impl Credit {
             Some(
                 F::Hello(_)
                 | F::Batch(_)
+                | F::Slice(_)
                 | F::Offer(_)
                 | F::Fetch(_)
                 | F::Piece(_)

@@ -5,7 +5,10 @@
 use std::collections::BTreeMap;
 
 use crdt::{NodeId, covers};
-use wire::{transaction, v1::frame::Frame as F};
+use wire::{
+    transaction,
+    v1::{self, frame::Frame as F},
+};
 
 use super::Invariant;
 use crate::fact::{Fact, View};
@@ -22,6 +25,11 @@ impl Invariant for Dots {
 
     fn see(&mut self, view: View<'_>, fact: &Fact<'_>) -> Result<(), String> {
         let Fact::Sent { from, frame, .. } = fact else { return Ok(()) };
+        if let Some(F::Slice(v1::Slice { after: Some(after), .. })) = &frame.frame
+            && view.hosts[*from].on_disk.get(&NodeId(after.origin)) < after.seq
+        {
+            return Err(format!("host {from} sent {after:?} before it was durable"));
+        }
         let Some(F::Batch(batch)) = &frame.frame else { return Ok(()) };
         for bytes in &batch.transactions {
             let dot = transaction::decode(bytes).map_err(|error| error.to_string())?.dot;

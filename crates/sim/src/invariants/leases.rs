@@ -55,9 +55,10 @@ impl Invariant for Leases {
             return Ok(());
         }
         for host in view.hosts {
-            if let Some((needed, node)) = self.needed.get(&host.id).zip(host.node.as_ref())
-                && !dominates(node.vector(), needed)
-                && host.answers_checks(view.now_ms)
+            let Some(needed) = self.needed.get(&host.id) else { continue };
+            let mut processes = host.node.iter().chain(&host.twin);
+            if processes
+                .any(|it| !dominates(it.vector(), needed) && host.lets_answer(it, view.now_ms))
             {
                 return Err(format!("node {} serves without all of {needed}", host.id));
             }

@@ -7,7 +7,8 @@ use sim::{
     Choice::{Deadline, Default},
     direction::{
         Direction::{
-            Activate, ProfileLease, ProposeBarrier, RepeatLease, RequireStable, WaitForAll,
+            Activate, ProfileLease, ProposeBarrier, RepeatLease, RequireStable, StartCopy,
+            TakeOver, WaitForAll,
         },
         RaftLink::{Direct, Mute},
     },
@@ -239,6 +240,17 @@ fn snapshot_needs_barrier() {
 fn merge_needs_cut() {
     let collected = collected_without_a_writer_and_a_replica(&[&[0, 1], &[2, 3]]);
     collected.raft(&[3], Direct).pause(RAFT_MS).connect(&[&[0, 1], &[0, 3]]).settle().check();
+}
+
+#[test]
+fn copy_needs_record() {
+    Script::new(2, 0).settle().direct(StartCopy(1)).revoke().check();
+}
+
+#[test]
+fn earlier_process_departs() {
+    let long_lease = Script::new(2, 1).direct(ProfileLease(4 * LEASE_MS)).choose(Default);
+    long_lease.direct(TakeOver(2)).pause(2 * LEASE_MS).revoke().check();
 }
 
 /// Host 2 writes and is removed. Neither it nor the replica, host 3, hears of that.

@@ -42,17 +42,14 @@ impl Leases {
         }
     }
 
-    /// `standing`, `departing` and `may_still_serve`
+    /// `standing` and `departing`
     pub(super) fn succeed(&self, state: &mut State) -> Option<()> {
         let view = state.view(WAITER);
         (view.epoch == state.epoch(WAITER) || !self.has(Rule::WaitNeedsFleet)).then_some(())?;
-        let named = view.departing().filter(|node| {
-            self.promise_of(view, node) == Terms::NoLease || self.is_follower(state, view, node)
-        });
         let scope = self.nodes().filter(|it| view.active.has(it) || view.departing().has(it));
-        let mut missing = scope.minus(named).minus(self.reached(state)).iter();
+        let mut missing = scope.minus(self.reached(state)).iter();
         let is_fenced = |node| self.is_fenced(state, view, node, state.timers);
-        let covers_all = !named.has(self.subject) && missing.all(is_fenced);
+        let covers_all = missing.all(is_fenced);
         let covers_subject = view.active.has(self.subject) && is_fenced(self.subject);
         state.is_covered =
             state.runs(WAITER) && state.holders.has(WAITER) && (covers_all || covers_subject);

@@ -218,7 +218,7 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     Mutation {
         name: "a new writer writes before it has caught up",
         file: "crates/node/src/standing.rs",
-        from: "behind || self.is_mending() || self.is_outdated() || self.is_newcomer()",
+        from: "behind || self.is_mending() || self.is_outdated() || is_unsettled",
         to: "behind && self.is_mending()",
         caught_by: plan!("writer_needs_stable"),
     },
@@ -257,6 +257,20 @@ pub(super) const MUTATIONS: &[Mutation] = &[
         from: "*seq > known",
         to: "*seq > known.max(u64::MAX - 1)",
         caught_by: plan!("merge_needs_cut"),
+    },
+    Mutation {
+        name: "a copy serves before Raft has recorded it",
+        file: "crates/node/src/incarnation.rs",
+        from: "self.claim == Claim::Presumed",
+        to: "self.claim != Claim::Accepted",
+        caught_by: plan!("copy_needs_record"),
+    },
+    Mutation {
+        name: "waits forget the process that a copy succeeds",
+        file: "crates/node/src/control/take_over.rs",
+        from: "Predecessor::Unspecified => true",
+        to: "Predecessor::Unspecified => false",
+        caught_by: plan!("earlier_process_departs"),
     },
 ];
 

@@ -268,6 +268,7 @@ impl World {
             Frame::Part(part) => Frame::Part(part),
             Frame::AskKept(ask) => Frame::AskKept(ask),
             Frame::Kept(kept) => Frame::Kept(kept),
+            Frame::Slice(slice) => Frame::Slice(slice),
             Frame::Forked { .. } => panic!("no writer goes back in time here"),
             Frame::Batch(batch) => {
                 self.arrivals += batch.len();
@@ -295,6 +296,12 @@ impl World {
                     node.state.apply(&item.payload).unwrap();
                     node.unsynced.push_back(item.bytes);
                     assert_eq!(lsn, (node.disk.len() + node.unsynced.len()) as u64);
+                }
+                Effect::Decode { peer, session, bytes } => {
+                    let batch = self.decode(Frame::Batch(vec![bytes.into()])).unwrap();
+                    let effects =
+                        self.nodes[at].replication.frame(self.now_ms, peer, session, batch);
+                    self.perform(at, effects);
                 }
                 Effect::Send { peer, session, frame } => {
                     self.leave(at, index(peer), session, frame)

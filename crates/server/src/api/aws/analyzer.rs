@@ -89,6 +89,7 @@ impl AwsHttp {
         let catch_up = self.catch_up(&context, parts, token.as_deref());
         let caller =
             self.callers.identify(Credential::Signature(&signed), attempt, catch_up).await?;
+        self.callers.seat(client, &caller)?;
         let call = self.callers.admit(Requester::Caller(Box::new(caller), context))?;
         let query = parts.uri.query().unwrap_or_default();
         let asked = Call::parse(operation?, query, &body.bytes)?;

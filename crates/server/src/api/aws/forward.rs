@@ -76,7 +76,17 @@ impl<'a> Received<'a> {
     ) -> Result<Self, Error> {
         let (until, signer) = check_head(parts, None)?;
         let form = read_form(parts, body).map_err(|(_, error)| error)?;
-        Ok(Self { parts, context, body, until, signer, form, forwarder: None, announced: None })
+        Ok(Self {
+            parts,
+            context,
+            body,
+            until,
+            signer,
+            form,
+            forwarder: None,
+            announced: None,
+            client: None,
+        })
     }
 }
 

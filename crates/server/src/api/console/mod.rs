@@ -186,6 +186,9 @@ async fn run(route: Route, visit: &mut Visit, body: &[u8]) -> Result<Response, F
             Ok(caller) => {
                 let admitted = visit.services.rate_limits.admit_call(&caller);
                 admitted.map_err(|throttled| Failure::new(429, throttled.to_string()))?;
+                let client = visit.head.extensions.get::<Client>();
+                let seated = client.map_or(Ok(()), |client| client.seat(caller.account));
+                seated.map_err(|error| Failure::new(503, error.message))?;
                 visit.caller = Some(caller);
             }
             Err(response) => return Ok(response),

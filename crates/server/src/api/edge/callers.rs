@@ -24,7 +24,7 @@ use crate::{
     audit::record::{Action, Actor, Record},
     authn::sigv4::{Authenticator, Unauthenticated},
     authz::check::{Refusal, Requester},
-    observability::metrics::Metrics,
+    observability::metrics::{Metrics, RateLimit},
     runtime::random,
     service::{Call, call::Guard, dispatch::REACH_WITHIN, operations::Row},
 };
@@ -175,9 +175,19 @@ impl Callers {
             Box::pin(self.reach(client, token())).await.inspect_err(|_| is_token_refused = true)
         };
         match self.identify(credential, attempt, catch_up).await {
-            Ok(caller) => Ok(Requester::Caller(Box::new(caller), context)),
+            Ok(caller) => {
+                self.seat(client, &caller)?;
+                Ok(Requester::Caller(Box::new(caller), context))
+            }
             Err(error) => Err(if is_token_refused { error } else { unauthorized(error) }),
         }
+    }
+
+    /// Counts a connection for its caller's account, or refuses it at a full listener.
+    pub(crate) fn seat(&self, client: &Client, caller: &Caller) -> Result<(), ApiError> {
+        client.seat(caller.account).inspect_err(|_| {
+            self.metrics().throttled.get_or_create(&RateLimit { limit: "connections" }).inc();
+        })
     }
 
     /// Refuses an API key that the operation does not accept, and records that like a wrong key.

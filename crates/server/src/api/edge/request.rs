@@ -17,6 +17,11 @@ pub(crate) static TOKEN_HEADER: HeaderName = HeaderName::from_static(TOKEN);
 /// The longest user agent that conditions see, in bytes.
 const USER_AGENT_BYTES_MAX: usize = 1024;
 
+/// In the extensions of the response to a `POST`: the call had no effect, so a refusal can still
+/// replace the response.
+#[derive(Clone, Copy)]
+pub(crate) struct IsRead;
+
 /// Returns the facts about a request that conditions can test.
 pub fn request_context(client: &Client, parts: &Parts, region: &str) -> RequestContext {
     let address = Some(client.address.ip());

@@ -65,11 +65,14 @@ impl Member for MembershipCalls {
         counted(&self.guard, "ReportStop", async {
             let (cluster, rules) = (&self.guard.cluster, self.guard.cluster.rules());
             let node = rpc::peer::certified_node(&request).map(NodeId);
-            let node = node.filter(|node| rules.0.is_removed(*node));
+            let own = node::Incarnation(request.get_ref().incarnation);
+            let node = node.filter(|node| {
+                rules.0.is_removed(*node) || own.is_superseded_by(rules.0.incarnation_of(*node))
+            });
             let node =
                 node.ok_or_else(|| Status::permission_denied("the caller is not removed"))?;
-            if rules.0.awaits_stop_of(node) {
-                departure::note_stopped(cluster, node.0).await.map_err(status)?;
+            if let Some(entry) = rules.0.entry_ended_by(node, own) {
+                departure::note_stopped(cluster, entry.0).await.map_err(status)?;
             }
             Ok(v1::ReportStopReply {})
         })

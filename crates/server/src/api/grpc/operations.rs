@@ -86,7 +86,7 @@ async fn answer(
     let method = tower::service_fn(|message: tonic::Request<bytes::Bytes>| {
         let call = Call::new(guard, requester.clone());
         counted(guard, name, async move {
-            function(call, message.get_ref(), resources).await.map_err(Status::from)
+            row.run(function, (call, message.get_ref()), resources).await.map_err(Status::from)
         })
     });
     Grpc::new(Encoded).accept_compressed(Gzip).unary(method, Request::from_parts(head, body)).await

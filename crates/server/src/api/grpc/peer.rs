@@ -22,7 +22,10 @@ use wire::{
 use super::{Guard, counted, status};
 use crate::{
     authn::sigv4::{day_keys, is_near, key_limit::KeyLimit},
-    cluster::{membership::drain, read_barrier},
+    cluster::{
+        membership::{claim, drain},
+        read_barrier,
+    },
     engine::handle::Core,
     runtime::clock,
     usage::{
@@ -54,7 +57,7 @@ impl Peers {
     }
 
     /// Whoever has a certificate of this cluster's CA may ask: it learns only of itself.
-    fn standing(
+    async fn standing(
         &self,
         request: &Request<v1::StandingRequest>,
     ) -> Result<v1::StandingReply, Status> {
@@ -68,7 +71,14 @@ impl Peers {
                 && (node.control().removed(fingerprint.as_str()).is_some()
                     || peer::certified_node(request).is_some_and(is_pruned))
         });
-        Ok(v1::StandingReply { removed: removed.map_err(status)? })
+        let cluster = &self.guard.cluster;
+        let mut reply = v1::StandingReply { removed: removed.map_err(status)?, has_rival: false };
+        if let Some(member) = cluster.member(&fingerprint).map_err(status)? {
+            let address = request.remote_addr().map_or_default(|it| it.ip().to_string());
+            let found = claim::finds_rival(cluster, (member.node, address), *request.get_ref());
+            reply.has_rival = found.await.map_err(status)?;
+        }
+        Ok(reply)
     }
 
     async fn derive(
@@ -342,7 +352,7 @@ impl Peer for Peers {
         &self,
         request: Request<v1::StandingRequest>,
     ) -> Result<Response<v1::StandingReply>, Status> {
-        counted(&self.guard, "Standing", async { self.standing(&request) }).await
+        counted(&self.guard, "Standing", self.standing(&request)).await
     }
 
     async fn members(

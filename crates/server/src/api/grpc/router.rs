@@ -31,7 +31,7 @@ use super::{
     listener,
     operations::Operations,
     sequencer::SequencerCalls,
-    streams::ClientStreams,
+    streams::{ClientStreams, Findings},
     unfit::{self, UnlessStalled},
 };
 use crate::{
@@ -91,7 +91,8 @@ pub(crate) async fn serve(
     let peers = raft_peers(cluster);
     let own = || Arc::clone(&callers.guard);
     let compliance = ComplianceCalls { guard: own(), controls: resources.controls.clone() };
-    let guard = own();
+    let unread = tower::layer::layer_fn(super::unread::Unread::layer(resources.dispatcher.clone()));
+    let (guard, dispatcher) = (own(), resources.dispatcher.clone());
     let operations = tower::layer::layer_fn(move |others| {
         let (guard, resources) = (guard.clone(), resources.clone());
         Operations { guard, resources, others }
@@ -111,6 +112,7 @@ pub(crate) async fn serve(
         .layer(InterceptorLayer::new(move |call| super::forwarded::find_client(&trusted, call)))
         .layer(tower::layer::layer_fn(move |inner| UnlessStalled { core: core.clone(), inner }))
         .layer(VerifyLayer::new(callers.clone()))
+        .layer(unread)
         .layer(operations)
         .add_service(known(cluster.control.service(peers)))
         .add_service(known(replication))
@@ -125,7 +127,7 @@ pub(crate) async fn serve(
         .add_service(for_clients!(super::plans::server(own(), checks.clone())))
         .add_service(for_clients!(AuthorizationServer::new(Authorizations::new(own(), checks))))
         .add_service(known(ExtAuthz { guard: own(), proxies }))
-        .add_service(for_clients!(AccessServer::new(ClientStreams { guard: own() })))
+        .add_service(for_clients!(AccessServer::new(Findings { guard: own(), dispatcher })))
         .add_service(for_clients!(PropagationServer::new(ClientStreams { guard: own() })))
         .add_service(for_clients!(BackupServer::new(Backups { guard: own(), source: backups })))
         .add_service(known(super::audit_trail::server(own(), lookups)))

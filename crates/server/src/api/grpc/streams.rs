@@ -9,12 +9,18 @@ use rpc::v1::{
     access_server::Access, conflicts_server::Conflicts, propagation_server::Propagation,
 };
 use tonic::{Request, Status};
-use wire::v1::{self, conflict_event::Event as ConflictEvent, wait_event::Event as WaitEvent};
+use wire::{
+    Message as _,
+    v1::{self, conflict_event::Event as ConflictEvent, wait_event::Event as WaitEvent},
+};
 
 use super::{Guard, Reply, events::Events, serve};
 use crate::service::{
+    Error,
     access::findings,
     conflicts::{Watch, Watched, messages as conflicts},
+    dispatch::Dispatcher,
+    replies::Room,
     waits,
 };
 
@@ -25,8 +31,13 @@ pub(super) struct ClientStreams {
     pub(super) guard: Arc<Guard>,
 }
 
+pub(super) struct Findings {
+    pub(super) guard: Arc<Guard>,
+    pub(super) dispatcher: Arc<Dispatcher>,
+}
+
 #[tonic::async_trait]
-impl Access for ClientStreams {
+impl Access for Findings {
     type ListFindingsStream = Events<v1::ListFindingsReply>;
 
     async fn list_findings(
@@ -34,7 +45,10 @@ impl Access for ClientStreams {
         request: Request<v1::ListFindingsRequest>,
     ) -> Reply<Self::ListFindingsStream> {
         serve(&self.guard, "ListFindings", request, |call, message| async move {
-            findings::list(call, message).await.map(in_parts)
+            let account = call.account();
+            let whole = findings::list(call, message).await?;
+            let room = account.map(|it| self.dispatcher.replies.room(it, whole.encoded_len()));
+            Ok(in_parts(whole, room.transpose().map_err(Error::throttled)?))
         })
         .await
     }
@@ -71,7 +85,7 @@ impl Propagation for ClientStreams {
 }
 
 /// Sends the findings first, and the other fields in a last reply.
-fn in_parts(mut whole: v1::ListFindingsReply) -> Events<v1::ListFindingsReply> {
+fn in_parts(mut whole: v1::ListFindingsReply, room: Option<Room>) -> Events<v1::ListFindingsReply> {
     Events::spawn(|replies| async move {
         for part in std::mem::take(&mut whole.findings).chunks(FINDINGS_PER_REPLY_MAX) {
             let part = v1::ListFindingsReply { findings: part.to_vec(), ..Default::default() };
@@ -80,6 +94,8 @@ fn in_parts(mut whole: v1::ListFindingsReply) -> Events<v1::ListFindingsReply> {
             }
         }
         drop(replies.send(Ok(whole)).await);
+        // The queue is empty once the client has taken every part.
+        drop((replies.reserve_many(replies.max_capacity()).await, room));
     })
 }
 

@@ -105,7 +105,7 @@ async fn serve_http(
         Ok::<_, Infallible>(response)
     });
     let unwanted = async {
-        sleep(limits.head_within).await;
+        sleep(limits.head_within / if client.place.0.is_spare { 5 } else { 1 }).await;
         while !matches!(*activity(), Activity::New) {
             shared.crowded.notified().await;
             if let Activity::Idle { since, .. } = *activity()
@@ -121,6 +121,7 @@ async fn serve_http(
         let connection = http1::Builder::new()
             .timer(TokioTimer::new())
             .header_read_timeout(limits.idle_within)
+            .keep_alive(!client.place.0.is_spare)
             .max_buf_size(limits.head_bytes_max)
             .serve_connection(TokioIo::new(&mut socket), service);
         let mut connection = pin!(connection);
@@ -148,10 +149,18 @@ async fn serve_http(
         tracing::debug!(%error, "a connection ended early");
     }
     let refused = ended_by_itself && matches!(*activity(), Activity::Idle { refused: true, .. });
+    close(socket, refused, limits.head_bytes_max).await;
+}
+
+async fn close<S: AsyncRead + AsyncWrite + Unpin>(
+    socket: Socket<S>,
+    refused: bool,
+    head_bytes_max: usize,
+) {
     let Socket { mut stream, head_too_large } = socket;
     let close = async {
         if head_too_large {
-            stream.write_all(head_refusal(limits.head_bytes_max).as_bytes()).await?;
+            stream.write_all(head_refusal(head_bytes_max).as_bytes()).await?;
         }
         stream.shutdown().await?;
         if head_too_large || refused {

@@ -17,6 +17,8 @@ use tokio::{
 };
 
 const BACKLOG: i32 = 1024;
+/// The kernel would otherwise take megabytes for each slow reader, past the bound on replies.
+const UNSENT_BYTES_MAX: u32 = 32 << 10;
 
 /// A source of connections.
 pub(crate) trait Port: Send + Sync + 'static {
@@ -44,7 +46,10 @@ impl Port for TcpListener {
         // A listener on `[::]` sees IPv4 clients as mapped addresses, which no IPv4 network holds.
         address.set_ip(address.ip().to_canonical());
         let timeout = || SockRef::from(&stream).set_tcp_user_timeout(Some(stall));
-        if let Err(error) = stream.set_nodelay(true).and_then(|()| timeout()) {
+        let unsent = || SockRef::from(&stream).set_tcp_notsent_lowat(UNSENT_BYTES_MAX);
+        if let Err(error) =
+            stream.set_nodelay(true).and_then(|()| timeout()).and_then(|()| unsent())
+        {
             tracing::debug!(%error, "a connection is gone before it is served");
         }
         Ok((stream, address))

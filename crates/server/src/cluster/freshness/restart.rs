@@ -42,11 +42,11 @@ pub(crate) async fn catch_up(cluster: Arc<Cluster>) -> Result<(), Stopping> {
 async fn reach(cluster: &Cluster, writer: &Writer) -> Result<(), Stopping> {
     let (core, connection) = (&cluster.core, WriterClient::default());
     // A writer gives no position to a removed node, which must not take that for an outage.
-    let is_removed = fence::says_removed(cluster, &connection, writer);
-    let latest = match join(position(cluster, writer), is_removed).await {
-        (_, true) => return core.input(Input::Removed { by: writer.0 }).await,
-        (Ok(latest), false) => latest,
-        (Err(error), false) => {
+    let verdict = fence::verdict(cluster, &connection, writer);
+    let latest = match join(position(cluster, writer), verdict).await {
+        (_, Some(verdict)) => return core.input(verdict).await,
+        (Ok(latest), None) => latest,
+        (Err(error), None) => {
             tracing::info!(writer = %writer.0, error, "cannot catch up with a writer");
             return Ok(());
         }

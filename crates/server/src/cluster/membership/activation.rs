@@ -121,6 +121,10 @@ pub async fn announce(
     mut stop: Stop,
 ) -> Result<(), MembershipError> {
     let mut home = cluster.local.clone();
+    tokio::select! {
+        () = stop.stopped() => return Ok(()),
+        Ok(()) = cluster.core.until(node::Node::may_connect) => {}
+    }
     let mut state = cluster.control.watch();
     loop {
         let moved = {

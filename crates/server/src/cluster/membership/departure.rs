@@ -27,14 +27,18 @@ pub(crate) async fn note_stopped(cluster: &Cluster, node: u32) -> Result<(), Com
     control::propose(&cluster.control, command).await.map(drop)
 }
 
-/// Tells a writer that this node is fenced. Returns false if it is not, or if none confirms.
+/// Tells a writer that this process is fenced. Returns false if it should try again.
 pub(crate) async fn report_stop(cluster: &Cluster) -> bool {
+    if !cluster.may_confirm_stop() {
+        return true;
+    }
+    let request = v1::ReportStopRequest { incarnation: cluster.lineage.own().0 };
     let report = async {
         cluster.core.until(|node| node.fenced().is_some()).await.ok()?;
         // A node can apply its removal before the writers do, and they refuse until then.
         loop {
             for (_, channel) in cluster.writers.active_channels(cluster) {
-                if MemberClient::new(channel).report_stop(v1::ReportStopRequest {}).await.is_ok() {
+                if MemberClient::new(channel).report_stop(request).await.is_ok() {
                     return Some(());
                 }
             }

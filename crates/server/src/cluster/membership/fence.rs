@@ -57,8 +57,8 @@ pub async fn ask(cluster: Arc<Cluster>, mut stop: Stop) -> Result<(), Membership
             if is_due(strangers.len(), writers, asked_at.elapsed()) {
                 asked_at = Instant::now();
                 for member in &strangers {
-                    if says_removed(&cluster, &connections, member).await {
-                        cluster.core.input(Input::Removed { by: member.0 }).await.ok()?;
+                    if let Some(verdict) = verdict(&cluster, &connections, member).await {
+                        cluster.core.input(verdict).await.ok()?;
                     }
                 }
             }
@@ -90,17 +90,25 @@ fn strangers(node: &Node, cluster: &Cluster) -> Vec<Writer> {
     strangers.map(|status| (status.entry.node, status.entry.grpc_address)).collect()
 }
 
-pub(in crate::cluster) async fn says_removed(
+/// Returns the input that fences this node, if a writer says that it was removed or superseded.
+pub(in crate::cluster) async fn verdict(
     cluster: &Cluster,
     connections: &WriterClient,
     member: &Writer,
-) -> bool {
+) -> Option<Input> {
     let within = cluster.control.call_timeout();
+    let request = StandingRequest { incarnation: cluster.lineage.own().0, ..Default::default() };
     let question = |mut member: PeerClient<Channel>| async move {
-        let answer = timeout(within, member.standing(StandingRequest {})).await;
+        let answer = timeout(within, member.standing(request)).await;
         answer.map_err(|_| Status::deadline_exceeded("no answer in time"))?
     };
-    connections.ask_one(cluster, member, question).await.is_ok_and(|reply| reply.removed)
+    let (reply, by) = (connections.ask_one(cluster, member, question).await.ok()?, member.0);
+    // A copy that has never served ends through its claim.
+    let is_superseded = reply.has_rival && cluster.core.peek(Node::may_connect) == Ok(true);
+    reply
+        .removed
+        .then_some(Input::Removed { by })
+        .or(is_superseded.then_some(Input::Superseded { by }))
 }
 
 /// Writes a fence to the data directory when there is one, and then reports the stop to a writer.

@@ -3,6 +3,7 @@
 pub mod activation;
 pub(crate) mod addresses;
 pub(crate) mod admission;
+pub(crate) mod claim;
 pub(crate) mod departure;
 pub mod drain;
 pub mod fence;
@@ -21,6 +22,12 @@ pub enum MembershipError {
     /// This node was removed.
     #[error("this node was removed")]
     Removed,
+    /// Another process is this node.
+    #[error(
+        "this data directory is a copy: another process runs as node {0}, or has run since the \
+         copy was made; start with an empty directory, or restart a read replica that has seeds"
+    )]
+    Copy(u32),
     /// A write to the data directory failed.
     #[error(transparent)]
     DataDir(#[from] DataDirError),

@@ -72,11 +72,16 @@ pub async fn retire_predecessor(
 }
 
 /// Removes this read replica from the cluster. Its listeners must be closed, because waits stop
-/// counting it.
+/// counting it. A copy leaves the entry to its original.
 ///
 /// # Errors
 /// When the fence cannot be written; the replica then stays a member.
 pub async fn leave(cluster: &Cluster, data_dir: &Path) -> Result<(), MembershipError> {
+    let recorded = cluster.rules().0.incarnation_of(crdt::NodeId(cluster.local.node));
+    let own = cluster.lineage.own();
+    if own != recorded && (own.is_superseded_by(recorded) || !cluster.lineage.is_in_place()) {
+        return Ok(());
+    }
     // The fence comes first: after a lost reply, the directory must not serve as a member again.
     fence::save(data_dir.to_owned(), "it left the cluster when it stopped".to_owned()).await?;
     match departure::note_stopped(cluster, cluster.local.node).await {
@@ -180,7 +185,7 @@ async fn says_removed(cluster: &Cluster, seed: &str) -> Option<bool> {
     let own = cluster.target(crdt::NodeId(cluster.local.node), seed.trim().to_owned());
     let channel = connect(&Target { name: ServerName::AnyWriter, ..own }).await;
     let channel = channel.inspect_err(|error| tracing::debug!(%error, "cannot ask a seed")).ok()?;
-    let reply = PeerClient::new(channel).standing(v1::StandingRequest {}).await.ok()?;
+    let reply = PeerClient::new(channel).standing(v1::StandingRequest::default()).await.ok()?;
     Some(reply.into_inner().removed)
 }
 

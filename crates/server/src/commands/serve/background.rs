@@ -11,15 +11,15 @@ use crate::{
     cluster::{
         Cluster, backup, fleet, gc_barrier, keys,
         membership::{
-            MembershipError, activation, admission, departure, drain, fence, lease, location,
-            removal, replacement, unshared,
+            MembershipError, activation, admission, claim, departure, drain, fence, lease,
+            location, removal, replacement, unshared,
         },
         name_claims, profile, streams,
     },
     commands::dev_support::switch,
     config::{Config, Role},
     crypto::kek::Keks,
-    engine::{huge_pages, last_contact, scrub, snapshots},
+    engine::{huge_pages, last_contact, positions, scrub, snapshots},
     runtime::{shutdown::Stop, supervisor::Supervisor},
     service::status::disks,
 };
@@ -126,6 +126,12 @@ fn spawn_last_contact(
         let level = last_contact::record_level(core.clone(), data_dir.clone(), stop.clone());
         tasks.spawn("last level", done(level));
     }
+    if config.node.role == Role::Replica {
+        tasks.spawn(
+            "positions",
+            done(positions::record(core.clone(), data_dir.clone(), stop.clone())),
+        );
+    }
     tasks.spawn("last contact", done(last_contact::record(core, data_dir, stop.clone())));
 }
 
@@ -161,6 +167,13 @@ pub(super) fn spawn_for_host(
     }
     let (cluster, data_dir, stop) = (cluster.clone(), config.data_dir.clone(), stop.clone());
     let can_join_again = config.node.role == Role::Replica && !config.bootstrap.seeds.is_empty();
+    let (claim, mut stopping) = (claim::claim(cluster.clone(), can_join_again), stop.clone());
+    tasks.spawn("claim", async move {
+        tokio::select! {
+            () = stopping.stopped() => Ok(()),
+            refused = claim => Ok(refused?),
+        }
+    });
     tasks.spawn("fence", async move {
         if fence::next(&cluster.core, stop.clone()).await == Some(Fence::Forked) {
             return last_copy::record_fork(&cluster, stop).await;

@@ -37,6 +37,9 @@ pub enum ServerError {
     /// The cluster removed this node, which has seeds.
     #[error("this node was removed: restart a read replica, or give a writer an empty directory")]
     Removed,
+    /// Another process is this node.
+    #[error(transparent)]
+    Copy(MembershipError),
     /// The `[profile]` settings would have no effect.
     #[error(transparent)]
     Profile(#[from] crate::cluster::profile::Ignored),
@@ -122,6 +125,7 @@ impl From<MembershipError> for ServerError {
         match error {
             MembershipError::DataDir(error) => BootstrapError::Home(error).into(),
             MembershipError::Removed => Self::Removed,
+            MembershipError::Copy(_) => Self::Copy(error),
             MembershipError::Task(error) => Self::Task(error),
         }
     }

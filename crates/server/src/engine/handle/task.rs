@@ -471,7 +471,11 @@ impl Task {
 
     /// INVARIANT: a frame is never dropped from a stream that goes on, but for heartbeats that a
     /// newer one takes the place of.
-    fn send(&mut self, peer: NodeId, session: u64, frame: v1::Frame) {
+    fn send(&mut self, peer: NodeId, session: u64, mut frame: v1::Frame) {
+        if let Some(v1::frame::Frame::Hello(hello)) = &mut frame.frame {
+            // The gate can delay only whole transactions.
+            hello.takes_slices &= self.shared.gate.get().is_none();
+        }
         let Some(outlet) = self.streams.get_mut(&(peer, session)) else { return };
         if !outlet.send(frame) {
             tracing::info!(peer = peer.0, "closing a stream: its send queue is full");
