@@ -291,6 +291,15 @@ fn fail_with(status: u8, text: &str) -> ExitCode {
     status.into()
 }
 
+/// mimalloc returns freed memory to the system only while the process allocates, so an idle node
+/// would keep the buffers of its start, of a snapshot or of a burst of calls.
+async fn return_freed_memory() {
+    loop {
+        tokio::time::sleep(std::time::Duration::from_secs(2)).await;
+        mimalloc::collect(false);
+    }
+}
+
 async fn serve(flags: Flags, supervision: Supervision) -> ExitCode {
     let config = match Config::load(flags.clone()).and_then(Config::checked) {
         Ok(config) => config,
@@ -304,6 +313,7 @@ async fn serve(flags: Flags, supervision: Supervision) -> ExitCode {
         Ok(reloads) => tokio::spawn(reloads),
         Err(error) => return fail(&format!("cannot handle SIGHUP: {error}")),
     };
+    tokio::spawn(return_freed_memory());
     let result = server::commands::serve::run_boxed(config).await;
     reloads.abort();
     if let Err(error) = &result {

@@ -43,7 +43,7 @@ const CLOG: Duration = Duration::from_secs(15);
 /// The time that a narrow link needs for its backlog, at its full bandwidth.
 const BACKLOG_MS: u64 = 12_000;
 /// It takes longer on the widened link than a stream may be silent.
-const LARGE_BYTES: u64 = 500_000;
+const LARGE_BYTES: u64 = 480_000;
 
 pub(super) struct Injection<'a> {
     run: &'a Run<'a>,

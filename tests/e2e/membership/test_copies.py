@@ -1,5 +1,6 @@
 """No copy of a data directory serves unknown to the waits, and a move or a reboot still works."""
 
+import itertools
 import re
 import shutil
 import signal
@@ -13,12 +14,19 @@ from support.regions import REPLICA, regions
 from support.seeds import members
 from support.servers import PERMIT_STATIC
 
+ADVERTISE = "--advertise-grpc"
 IS_COPY = "this data directory is a copy"
 
 
 def copy_of(node):
     """Returns a node that has a snapshot of this one's directory, and does not run yet."""
-    copy = node.group.add(*node.flags)
+    copy = node.group.add()
+    copy.flags = [
+        f"localhost:{copy.port + 1}"
+        if flag == f"localhost:{node.port + 1}" and before == ADVERTISE
+        else flag
+        for before, flag in itertools.pairwise([None, *node.flags])
+    ]
     node.process.send_signal(signal.SIGSTOP)
     shutil.copytree(node.data_dir, copy.data_dir)
     node.process.send_signal(signal.SIGCONT)
@@ -69,7 +77,8 @@ def test_a_copy_of_a_running_static_replica_never_serves_and_changes_nothing(ser
     assert replica.grpc in writer.writ("status") and not site.check(replica)["allowed"]
     writer.kill()
     copy.start().logs("was moved or copied")
-    assert "error" in site.check(copy)
+    assert "has rebooted or moved" in str(site.check(copy)["error"])
+    assert not answers_200(f"http://{copy.ops}/readyz")
 
 
 @pytest.mark.parametrize("is_static", [False, True])
@@ -111,7 +120,7 @@ def test_a_copy_of_a_running_writer_is_refused(servers, count):
     writer = site.writers[-1]
     assert is_refused(copy_of(writer).start())
     assert " on every node" in writer.writ("user", "disable", "eve")
-    assert not site.check(writer)["allowed"] and writer.grpc in writer.writ("status")
+    assert not site.check(writer)["allowed"] and f":{writer.port + 1}" in writer.writ("status")
 
 
 @pytest.mark.parametrize("has_stopped", [True, False])

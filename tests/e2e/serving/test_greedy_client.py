@@ -201,7 +201,7 @@ def test_slow_readers_of_each_long_reply_take_only_their_share(site):
 def unread_over_grpc(site, row):
     message = message_factory.GetMessageClass(schema()[1][row.rpc].input_type)()
     body = json_format.ParseDict(LONGEST.get(row.name, {}), message).SerializeToString()
-    trust = grpc.ssl_channel_credentials((site.cluster.node(1).data_dir / "ca.pem").read_bytes())
+    trust = grpc.ssl_channel_credentials(Path(site.cluster.node(1).data_dir, "ca.pem").read_bytes())
     options = {
         "grpc.ssl_target_name_override": "writ",
         "grpc.use_local_subchannel_pool": 1,

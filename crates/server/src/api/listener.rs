@@ -25,7 +25,7 @@ use rpc::{
 };
 use tokio::{net::TcpListener, sync::Notify, task::JoinSet};
 
-pub(crate) use self::port::{Port, UnixPort};
+pub(crate) use self::port::{Port, UnixPort, bind_tcp};
 pub use self::proxies::Proxies;
 pub(crate) use self::proxies::{FORWARDED_FOR, Sender};
 use self::seats::{Seat, Seats};

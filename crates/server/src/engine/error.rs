@@ -44,6 +44,9 @@ pub enum NoAnswer {
     /// Its state may lack what waits have vouched for, or be wrong ([`node::Node::serves`]).
     #[error("this node is not serving: it is joining, under repair, outdated or removed")]
     NotServing,
+    /// The process may be a copy of one that serves as this node.
+    #[error("this node has rebooted or moved, and waits for the writers to record that")]
+    Unrecorded,
     /// The cluster's upgrade has not reached the floor.
     #[error(transparent)]
     BelowFloor(#[from] node::BelowFloor),

@@ -1,4 +1,4 @@
-//! The size of the pages that the process's memory grows by, and the return of freed memory.
+//! The size of the pages that the process's memory grows by.
 //!
 //! The first access to a huge page waits until all of it is cleared, for tens of milliseconds on a
 //! virtual machine. The state keeps growing while a member is away, so writes would wait for that
@@ -16,7 +16,6 @@ use crate::{engine::handle::Core, runtime::shutdown::Stop};
 /// How often it is looked at whether the node catches up.
 const LOOK_EVERY: Duration = Duration::from_millis(500);
 
-const OWN_PAGE_BYTES: usize = 1 << 20;
 /// The size of a snapshot, about 10,000 users, from which huge pages speed up the start.
 const LARGE_SNAPSHOT_BYTES: u64 = 4 << 20;
 
@@ -31,19 +30,12 @@ pub(crate) fn choose_for_start(store_dir: &Path) {
 pub(crate) async fn choose(core: Core, mut stop: Stop) {
     while let Ok(catches_up) = core.peek(|node| node.is_catching_up(core.now())) {
         allow_huge(catches_up);
-        return_freed_memory();
         tokio::select! {
             () = stop.stopped() => return,
             () = core.rest(LOOK_EVERY) => {}
         }
     }
     stop.stopped().await;
-}
-
-/// mimalloc returns freed memory to the system only while it frees another of its own pages, so an
-/// idle node would keep the buffers of its start or of a snapshot. This block has its own page.
-fn return_freed_memory() {
-    drop(std::hint::black_box(Vec::<u8>::with_capacity(OWN_PAGE_BYTES)));
 }
 
 /// Chooses for all that is touched from here on (`PR_SET_THP_DISABLE`).

@@ -24,14 +24,16 @@ use aws_api::{
     protocol::{form::Form, json::Format},
     sigv4::AuthError,
 };
-use identity::{Caller, Command, ConflictId, Issue, MfaRefusal, Reply, RequestContext};
-use model::AccountId;
+use identity::{Caller, Command, ConflictId, Issue, MfaRefusal, Query, Reply, RequestContext};
 use node::{Refusal, Scope, WaitOutcome};
 use tracing::Instrument as _;
 
-use self::{passwords::{guess, hash_passwords, too_many}, query::answer};
 pub(crate) use self::strict::{Announced, finish_wait};
 pub(super) use self::until::read_everywhere;
+use self::{
+    passwords::{guess, hash_passwords, too_many},
+    query::answer,
+};
 use super::{
     Error,
     call::{Guard, Written, with_ctx},
@@ -52,10 +54,7 @@ use crate::{
     cluster::{Cluster, read_barrier},
     engine::handle::{Core, Execute, Stopping},
     runtime::clock,
-    usage::{
-        credential_reports::ReportCache,
-        service_uses::ServiceUses,
-    },
+    usage::{credential_reports::ReportCache, service_uses::ServiceUses},
 };
 
 /// How long a request waits for the state that its token asks for.

@@ -16,7 +16,8 @@ use tokio::{
     net::{TcpListener, TcpStream, UnixListener, UnixStream},
 };
 
-const BACKLOG: i32 = 1024;
+/// With the usual 128, one client's burst delays the connections of all others by a second.
+const BACKLOG: i32 = 4096;
 /// The kernel would otherwise take megabytes for each slow reader, past the bound on replies.
 const UNSENT_BYTES_MAX: u32 = 32 << 10;
 
@@ -36,6 +37,11 @@ pub(crate) trait Port: Send + Sync + 'static {
 pub(crate) struct UnixPort {
     listener: UnixListener,
     path: PathBuf,
+}
+
+pub(crate) async fn bind_tcp(address: SocketAddr) -> io::Result<TcpListener> {
+    let listener = TcpListener::bind(address).await?;
+    SockRef::from(&listener).listen(BACKLOG).map(|()| listener)
 }
 
 impl Port for TcpListener {

@@ -8,7 +8,7 @@ use super::Condition;
 use crate::{
     audit::Audit,
     cluster::Cluster,
-    engine::vitals::Stall,
+    engine::{handle::NoAnswer, vitals::Stall},
     observability::metrics::{Metrics, Peer},
 };
 
@@ -26,6 +26,7 @@ pub(crate) fn conditions(
     let poisoned = missing(store.poisoned(), "the store failed");
     let failing = audit.is_some_and(Audit::is_failing);
     let is_stranded = cluster.core.peek(node::Node::is_stranded).unwrap_or(false);
+    let is_unrecorded = cluster.core.peek(|node| !node.acts_as_node()).unwrap_or(false);
     let below_floor = cluster.core.peek(|node| node.control().check_floor().err()).ok().flatten();
     let (control, member, state) = match cluster.core.peek(|node| {
         let own = node.control().node(node.id());
@@ -44,6 +45,7 @@ pub(crate) fn conditions(
                 _ if is_stranded => Some("stranded: join as a new node".to_owned()),
                 _ if outdated => Some("below the cluster's feature level: upgrade".to_owned()),
                 _ if below_floor.is_some() => below_floor.map(|cause| cause.to_string()),
+                Some(_) if is_unrecorded => Some(NoAnswer::Unrecorded.to_string()),
                 Some((node::NodeState::Active, false)) => None,
                 Some((node::NodeState::Joining | node::NodeState::Active, _)) => {
                     Some("joining, not caught up".to_owned())

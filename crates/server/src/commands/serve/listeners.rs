@@ -90,7 +90,7 @@ impl Listeners {
         tracing::info!(open_files = limit, caps = ?budget, "set the connection caps");
         let certificate = certificate(config)?;
         let bind = async |address| {
-            TcpListener::bind(address).await.map_err(|error| ServerError::Listen(address, error))
+            listener::bind_tcp(address).await.map_err(|error| ServerError::Listen(address, error))
         };
         let listen = &config.listen;
         let aws = if has_http { Some(bind(listen.aws).await?) } else { None };

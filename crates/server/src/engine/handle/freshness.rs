@@ -24,7 +24,8 @@ impl Core {
         self.check_progress()?;
         if !node.serves() {
             node.control().check_floor()?;
-            return Err(NoAnswer::NotServing);
+            let is_unrecorded = !node.acts_as_node() && node.fenced().is_none();
+            return Err(if is_unrecorded { NoAnswer::Unrecorded } else { NoAnswer::NotServing });
         }
         Ok(node.check_fresh_to_serve(self.now())?)
     }

@@ -10,7 +10,7 @@ use tokio::time::{sleep, timeout};
 
 use super::Core;
 
-/// The longest rest. It bounds the delay of work that no input announces, such as freeing memory.
+/// The longest rest. It bounds the delay of work that no input announces.
 const REST_MAX: Duration = Duration::from_secs(10);
 
 impl Core {
