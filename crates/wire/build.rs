@@ -32,6 +32,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         ".writ.v1.SignedHttpRequest",
     ]);
     config.btree_map([
+        ".writ.v1.Heartbeat",
         ".writ.v1.PlanRelation",
         ".writ.v1.PlanRequest",
         ".writ.v1.SignedPositions",

@@ -157,6 +157,7 @@ fn heartbeat_message(heartbeat: Heartbeat, news: FleetNews) -> v1::Heartbeat {
         wanted,
         checkpoints,
         prefixes,
+        unprobed_ms,
     } = heartbeat;
     let message = |(node, progress): (NodeId, Progress)| {
         let message = progress_message(node, &progress, silent_ms.get(&node).copied());
@@ -176,6 +177,7 @@ fn heartbeat_message(heartbeat: Heartbeat, news: FleetNews) -> v1::Heartbeat {
         pace_ms: news.pace_ms,
         prefixes: prefixes.into_iter().map(prefix_message).collect(),
         position: None,
+        unprobed_ms: unprobed_ms.into_iter().map(|(node, ms)| (node.0, ms)).collect(),
     }
 }
 
@@ -281,6 +283,7 @@ fn heartbeat_of(message: v1::Heartbeat) -> Result<Heartbeat, FrameError> {
         pace_ms: _,
         prefixes,
         position: _,
+        unprobed_ms,
     } = message;
     let silent_ms = progress.iter().filter_map(|p| Some((NodeId(p.node), p.silent_ms?)));
     let age_ms = progress.iter().filter_map(|p| Some((NodeId(p.node), p.age_ms?)));
@@ -297,6 +300,7 @@ fn heartbeat_of(message: v1::Heartbeat) -> Result<Heartbeat, FrameError> {
         echo_ms,
         wanted: wanted.unwrap_or_default().nodes.into_iter().map(NodeId).collect(),
         prefixes: prefixes.into_iter().map(prefix_of).collect(),
+        unprobed_ms: unprobed_ms.into_iter().map(|(node, ms)| (NodeId(node), ms)).collect(),
     })
 }
 

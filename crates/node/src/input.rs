@@ -18,6 +18,7 @@ use wire::v1;
 use crate::{ControlState, Received};
 
 /// Something happened.
+#[expect(clippy::large_enum_variant, reason = "a box would cost an allocation for each frame")]
 pub enum Input {
     /// A client wants something written; [`Effect::Reply`] or [`Effect::Control`] answers.
     Execute(Box<Execute>),

@@ -226,6 +226,8 @@ pub struct Heartbeat {
     pub wanted: BTreeSet<NodeId>,
     /// The transactions that the sender has in part.
     pub prefixes: Vec<Prefix>,
+    /// For replicas whose leases have lapsed at the sender: the time since their last probes.
+    pub unprobed_ms: BTreeMap<NodeId, u64>,
 }
 
 /// What a node has.

@@ -13,7 +13,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crdt::{dominates, lag};
 
-use crate::{Effect, Frame, Heartbeat, NodeId, Progress, Replication, quiet::HEARTBEAT_QUIET_MS};
+use crate::{
+    Effect, Frame, Heartbeat, NodeId, Progress, Replication, lapse::Silences,
+    quiet::HEARTBEAT_QUIET_MS,
+};
 
 /// The least time between two heartbeats on a stream: where every write changes what everybody has,
 /// heartbeats would cost more than writes.
@@ -40,7 +43,9 @@ impl<P> Replication<P> {
             mut wanted,
             checkpoints,
             prefixes,
+            unprobed_ms,
         } = heartbeat;
+        self.note_probe(peer);
         let echoes = self.echoes_to(peer);
         let Some(stream) = self.streams.get_mut(&peer) else { return };
         let lsn = self.log.applied_lsn();
@@ -49,6 +54,8 @@ impl<P> Replication<P> {
         }
         stream.is_awaited = waits;
         stream.sender.prefixes = prefixes;
+        let own = progress.iter().find(|(node, _)| *node == peer && !unprobed_ms.is_empty());
+        stream.silences = own.map(|(_, own)| Silences(unprobed_ms, own.durable.clone()));
         stream.is_newcomer = Some(newcomer);
         wanted.retain(|node| self.roster.has(*node));
         let wants_more = wanted.iter().any(|node| !stream.wants(*node));
@@ -269,7 +276,7 @@ impl<P> Replication<P> {
         }
         stream.told_waits = !self.waits.is_empty();
         let waits = stream.told_waits;
-        let echo_ms = stream.probe_ms;
+        let (echo_ms, may_wait) = (stream.probe_ms, !is_replica || stream.is_awaited);
         // A digest could start a repair at a replica before its subscription shows a fork.
         let (digest, checkpoints) = if is_replica && !stream.sender.is_subscribed() {
             (None, Vec::new())
@@ -302,6 +309,7 @@ impl<P> Replication<P> {
             wanted,
             checkpoints,
             prefixes: self.parts.prefixes(),
+            unprobed_ms: if may_wait { self.unprobed_ms() } else { BTreeMap::new() },
         };
         self.send(peer, Frame::Heartbeat(heartbeat));
     }

@@ -69,6 +69,8 @@ pub(crate) struct Fencing {
 pub(crate) struct TimedStates {
     states: VecDeque<(VersionVector, Fencing)>,
     next_ms: u64,
+    /// The monotonic time of the first look under the current writers.
+    first_ms: Option<u64>,
 }
 
 impl TimedStates {
@@ -157,7 +159,7 @@ impl<P> Replication<P> {
         self.origins.iter().copied().filter(|node| self.state_of(*node) == MemberState::Active)
     }
 
-    fn state_of(&self, node: NodeId) -> MemberState {
+    pub(crate) fn state_of(&self, node: NodeId) -> MemberState {
         self.roster.members.get(&node).map_or(MemberState::Removed, |member| member.state)
     }
 
@@ -202,8 +204,10 @@ impl<P> Replication<P> {
         }
         let lease_ms = self.leases.replicas.values().map(|it| it.duration_ms).max();
         let pause_ms = lease_ms.unwrap_or_default() / STATES_PER_LEASE as u64;
-        self.timed_states =
-            TimedStates { states, next_ms: self.monotonic_ms.saturating_add(pause_ms) };
+        let first_ms = self.timed_states.first_ms.or(Some(self.monotonic_ms));
+        let next_ms = self.monotonic_ms.saturating_add(pause_ms);
+        self.timed_states = TimedStates { states, next_ms, first_ms };
+        self.find_lapsed();
     }
 
     fn fencing_at(&self, fencing: Fencing, token: &VersionVector) -> Fencing {
@@ -228,6 +232,16 @@ impl<P> Replication<P> {
     pub(crate) fn fenced_in_ms(&self, node: NodeId, fencing: Fencing) -> Option<u64> {
         let majority_ms = fencing.majority_ms.filter(|_| self.renewals.by_majority.contains(&node));
         self.lease_left_ms(node, majority_ms.or(fencing.all_ms)?)
+    }
+
+    /// Whether the lease of `node` had [lapsed](crate::lapse) before the writers got a change.
+    pub(crate) fn has_lapsed(&self, node: NodeId, request: &WaitRequest) -> bool {
+        let left_ms = || {
+            let silence_ms = self.least_silence_ms(node, &request.token)?;
+            let since_ms = self.monotonic_ms.saturating_sub(silence_ms);
+            self.lease_left_ms(node, since_ms.max(self.timed_states.first_ms?))
+        };
+        request.accepts_fenced() && self.can_fence() && left_ms() == Some(0)
     }
 
     /// Explains why no wait fences a replica, as the end of a sentence.

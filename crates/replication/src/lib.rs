@@ -33,6 +33,7 @@ mod heartbeat;
 mod incarnation;
 mod kept;
 mod lagging;
+mod lapse;
 mod lease;
 mod log;
 mod quiet;

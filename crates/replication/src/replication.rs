@@ -77,6 +77,7 @@ pub struct Replication<P> {
     pub(crate) transfers: Transfers,
     pub(crate) waits: Waits,
     pub(crate) timed_states: crate::lease::TimedStates,
+    pub(crate) probes: crate::lapse::Probes,
     /// The newest one: what is agreed to be at every member.
     pub(crate) barrier: Barrier,
     pub(crate) settled: Settled,
@@ -314,6 +315,7 @@ impl<P> Replication<P> {
             transfers: Transfers::default(),
             waits: Waits::default(),
             timed_states: crate::lease::TimedStates::default(),
+            probes: crate::lapse::Probes::default(),
             barrier: Barrier::default(),
             settled: Settled::default(),
             own_lsn: 0,

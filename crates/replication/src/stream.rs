@@ -70,6 +70,7 @@ pub(crate) struct Stream {
     pub(crate) fetches: usize,
     /// The peer's newest freshness probe.
     pub(crate) probe_ms: u64,
+    pub(crate) silences: Option<crate::lapse::Silences>,
     /// The newest probe of this node on this stream.
     pub(crate) asked_ms: u64,
     /// The newest probe of this node that the peer has answered.
@@ -182,6 +183,7 @@ impl<P> Replication<P> {
             was_batch_slow: false,
             fetches: 0,
             probe_ms: 0,
+            silences: None,
             asked_ms: 0,
             echo_ms: 0,
             checkpoints_sent: self.digests.checkpoints_taken,

@@ -412,7 +412,8 @@ impl<P> Replication<P> {
         let nodes: Vec<_> = everybody.iter().map(|node| self.node_wait(*node, request)).collect();
         let is_fenced = |NodeWait { node, reached, .. }: &NodeWait| {
             let has_stopped = || request.accepts_fenced() && self.has_stopped(*node);
-            !reached && (self.fenced_in_ms(*node, wait.fencing) == Some(0) || has_stopped())
+            let has_expired = || self.fenced_in_ms(*node, wait.fencing) == Some(0);
+            !reached && (has_expired() || has_stopped() || self.has_lapsed(*node, request))
         };
         let reached: BTreeSet<NodeId> = nodes
             .iter()

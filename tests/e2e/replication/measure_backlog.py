@@ -1,4 +1,7 @@
-"""Prints the time of a backlog on a link of 256 kbit/s, as a multiple of its bytes' own time."""
+"""Prints the time of a backlog on a link of 256 kbit/s, as a multiple of its bytes' own time.
+
+`WRIT_BACKLOG` is the number of policies and the length of each, such as `1000x300`.
+"""
 
 import os
 import re
@@ -6,15 +9,16 @@ import time
 from urllib.request import urlopen
 
 import pytest
-from support.check_clients import make_user, policy
+from support.check_clients import policy
 from support.cluster import eventually
 from support.deployment import OPS_PORT
 
 KBIT_PER_S = 256
 
 
-@pytest.mark.parametrize(("count", "length"), [(100, 6000), (1000, 300)])
-def test_backlog(deployment, count, length):
+def test_backlog(deployment):
+    count, length = map(int, os.getenv("WRIT_BACKLOG", "100x6000").split("x"))
+
     def committed():
         metrics = deployment.host(1).call(
             lambda: urlopen(f"http://127.0.0.1:{OPS_PORT}/metrics").read()
@@ -26,7 +30,7 @@ def test_backlog(deployment, count, length):
             document = policy({"Action": f"s3:Get{os.urandom(length // 2).hex()}"})
             iam.create_policy(PolicyName=f"p{number}", PolicyDocument=document)
 
-    deployment.iam(1, lambda iam: make_user(iam, "eve", {"Action": "s3:*"}))
+    deployment.iam(1, lambda iam: iam.create_user(UserName="eve"))
     deployment.wait()
     deployment.network.cut_off(3)
     before = committed()

@@ -3,6 +3,7 @@
 Needs root, for network namespaces.
 """
 
+import itertools
 import json
 import signal
 
@@ -102,6 +103,20 @@ def test_a_cut_off_replica_allows_nothing_after_the_wait(site):
     assert written["ResponseMetadata"]["HTTPHeaders"]["x-writ-fenced"] == str(REPLICA)
     assert not site.is_ready()
     assert site.host(REPLICA).call(lambda: metric_at(OPS, "writ_stale")) == 1
+    site.heal()
+
+
+def test_a_replica_whose_lease_has_expired_delays_no_wait_for_a_new_write(site):
+    site.grant()
+    site.network.cut_off(REPLICA)
+    site.revoke("/~all/")
+    names = (f"new-{number}" for number in itertools.count())
+
+    def ends_within_half_a_lease():
+        written = site.iam(1, lambda iam: iam.create_group(GroupName=next(names)))
+        return site.wait_for(written, "--timeout=1s").returncode == 0
+
+    eventually(ends_within_half_a_lease, START_SECONDS, "a short wait")
     site.heal()
 
 

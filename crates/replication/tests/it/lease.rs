@@ -81,6 +81,33 @@ mod tests {
     }
 
     #[test]
+    fn a_lapsed_lease_delays_nothing_if_every_writer_reports_it_with_the_change() {
+        let ends_at_once = |has_probed: bool, (seq, silence_ms): (u64, u64)| {
+            let mut writer = machine(1, &[]);
+            let replica = NodeId(REPLICA);
+            assert!(!is_fenced_at(&mut writer, 0) && !is_fenced_at(&mut writer, 2_000));
+            [2, 3, REPLICA].into_iter().for_each(|node| connect(&mut writer, node));
+            if has_probed {
+                report(&mut writer, REPLICA, Heartbeat { probe_ms: 7, ..Heartbeat::default() });
+            }
+            writer.append(Dot::new(NodeId(1), 1), &VersionVector::new(), (*b"x").into());
+            writer.persisted(0, 1);
+            for (node, seq, ms) in [(2, 1, 2_000), (3, seq, silence_ms)] {
+                let unprobed_ms = [(replica, ms)].into();
+                report(&mut writer, node, Heartbeat { unprobed_ms, ..echo(node, seq, EPOCH) });
+            }
+            let (token, scope) = (writer.durable().clone(), Scope::node(replica));
+            let request =
+                WaitRequest { token, scope, stage: Stage::Visible, deadline_ms: u64::MAX };
+            writer.wait(0, 1, request).iter().any(|it| matches!(it, Effect::WaitOutcome { .. }))
+        };
+        assert!(ends_at_once(false, (1, 1_020)));
+        assert!(!ends_at_once(false, (1, 1_019)));
+        assert!(!ends_at_once(false, (0, 2_000)));
+        assert!(!ends_at_once(true, (1, 2_000)));
+    }
+
+    #[test]
     fn a_fenced_replica_is_no_durable_copy() {
         let mut writer = waiting_writer(Stage::Durable, &[3]);
         report(&mut writer, 2, echo(2, 1, EPOCH));
@@ -139,12 +166,15 @@ mod tests {
         };
         machine
             .set_roster(0, Roster { epoch: EPOCH, members: (1..=REPLICA).map(member).collect() });
-        for node in (1..REPLICA).map(NodeId) {
-            machine.peer_up(0, node, 1);
-            let hello = Hello { cluster_id: "c".into(), node, epoch: EPOCH, ..Hello::default() };
-            machine.frame(0, node, 1, Frame::Hello(hello));
-        }
+        (1..REPLICA).for_each(|node| connect(&mut machine, node));
         machine
+    }
+
+    fn connect(machine: &mut Machine, node: u32) {
+        let node = NodeId(node);
+        machine.peer_up(0, node, 1);
+        let hello = Hello { cluster_id: "c".into(), node, epoch: EPOCH, ..Hello::default() };
+        machine.frame(0, node, 1, Frame::Hello(hello));
     }
 
     fn probing_replica() -> Machine {
