@@ -8,7 +8,6 @@ import re
 import time
 from urllib.request import urlopen
 
-import pytest
 from support.check_clients import policy
 from support.cluster import eventually
 from support.deployment import OPS_PORT
@@ -17,7 +16,7 @@ KBIT_PER_S = 256
 
 
 def test_backlog(deployment):
-    count, length = map(int, os.getenv("WRIT_BACKLOG", "100x6000").split("x"))
+    count, length = map(int, os.getenv("WRIT_BACKLOG", "150x4000").split("x"))
 
     def committed():
         metrics = deployment.host(1).call(

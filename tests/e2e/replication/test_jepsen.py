@@ -94,7 +94,17 @@ def test_replicas_outlive_the_writers(tmp_path):
 
 
 @pytest.mark.soak("WRIT_SCENARIOS")
-@pytest.mark.parametrize("scenario", ["frozen-disk", "black-hole", "narrow-link"])
+@pytest.mark.parametrize(
+    "scenario",
+    [
+        "frozen-disk",
+        "black-hole",
+        "narrow-link",
+        "large-transactions",
+        "greedy-client",
+        "copied-replica",
+    ],
+)
 def test_grey_faults(disks, tmp_path, scenario):
     assert_valid(tmp_path, scenario, rate=40)
 

@@ -20,5 +20,4 @@ def test_one_large_transaction_crosses_a_narrow_link_once(deployment):
     assert "Large" not in deployment.writ(1, "import", file).stderr
     deployment.expect_writ(1, "user", "disable", "eve", "--timeout=50s")
     # TCP may starve another stream of this link until it restarts, so only the bytes count.
-    print("RATIO", deployment.network.narrowed_bytes(3) / file.stat().st_size)
     assert deployment.network.narrowed_bytes(3) < 1.9 * file.stat().st_size
