@@ -63,6 +63,7 @@ services:
 
   writer-1:
     <<: *node
+    hostname: writer-1
     environment:
       <<: *writer-settings
       WRIT_ADVERTISE_AWS: writer-1:7400
@@ -77,6 +78,7 @@ services:
 
   writer-2:
     <<: *node
+    hostname: writer-2
     environment:
       <<: *writer-settings
       WRIT_ADVERTISE_AWS: writer-2:7400
@@ -91,6 +93,7 @@ services:
 
   writer-3:
     <<: *node
+    hostname: writer-3
     environment:
       <<: *writer-settings
       WRIT_ADVERTISE_AWS: writer-3:7400
@@ -105,6 +108,7 @@ services:
 
   replica:
     <<: *node
+    hostname: replica
     environment:
       <<: *settings
       WRIT_NODE_ROLE: replica

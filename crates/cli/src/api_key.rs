@@ -136,7 +136,7 @@ pub(crate) fn report_no_wait(output: &mut Output<'_>) -> Result<Exit, Error> {
     output.progress("the change is saved; other nodes may not have it yet\n").map(|()| Exit::Ok)
 }
 
-/// Waits for every node. It prints only the removed nodes that made it fail.
+/// Waits for every node. It prints only the nodes that made it fail.
 pub(crate) async fn wait_for_all(
     token: &str,
     common: Common,
@@ -155,8 +155,9 @@ pub(crate) async fn wait_for_all(
     let mut quiet = Output { out: &mut printed, progress: &mut std::io::sink() };
     let exit = wait::run(arguments, environment, &mut quiet).await?;
     let printed = String::from_utf8_lossy(&printed);
-    let removed = printed.split_inclusive('\n').filter(|it| it.starts_with(wait::SERVING));
-    output.progress(&removed.collect::<String>())?;
+    if exit != Exit::Ok {
+        output.progress(&printed)?;
+    }
     Ok(exit)
 }
 

@@ -509,8 +509,8 @@ pub enum Node {
         #[command(flatten)]
         admin: Admin,
     },
-    /// After a restore, confirm that no node of the old cluster runs, so that waits stop naming
-    /// those nodes.
+    /// After a restore or a move, confirm that no node runs on the old data directories, so that
+    /// waits stop naming those nodes.
     ConfirmOldStopped {
         /// The output format.
         #[arg(short, long, default_value = "table")]

@@ -78,7 +78,7 @@ async fn address_of(node: u32, caller: Caller) -> Option<String> {
     entries.find(|entry| entry.node == node).map(|entry| entry.grpc_address)
 }
 
-/// Does `writ node remove --stopped` for each unconfirmed node from before a restore.
+/// Does `writ node remove --stopped` for each unconfirmed node from before a restore or a move.
 pub(crate) async fn confirm_old_stopped(
     caller: Caller,
     format: Format,
@@ -87,7 +87,7 @@ pub(crate) async fn confirm_old_stopped(
     let mut client = ClusterClient::new(caller);
     let status = client.get_status(request(v1::GetStatusRequest {})).await;
     let mut old = status.map_err(Error::Refused)?.into_inner().may_still_serve;
-    old.retain(predates_restore);
+    old.retain(|entry| predates_restore(entry) || entry.earlier_of.is_some());
     let mut text = String::new();
     for v1::RosterEntry { node, grpc_address, .. } in &old {
         let message = v1::RemoveNodeRequest { node: *node, discard: false, stopped: true };
@@ -95,7 +95,7 @@ pub(crate) async fn confirm_old_stopped(
         text += &format!("recorded the stop of node {node} at {}\n", plain(grpc_address));
     }
     if old.is_empty() {
-        text += "no node from before a restore is unconfirmed\n";
+        text += "no node from before a restore or a move is unconfirmed\n";
     }
     let nodes: Vec<u32> = old.iter().map(|entry| entry.node).collect();
     output.show(format, text, || serde_json::json!({ "stopped": nodes }))?;
@@ -107,9 +107,11 @@ pub(crate) fn warnings(may_still_serve: &[v1::RosterEntry]) -> String {
     let lines = may_still_serve.iter().map(|entry| {
         let v1::RosterEntry { node, grpc_address, .. } = entry;
         let (state, command) = if predates_restore(entry) {
-            ("is from before the restore", "confirm-old-stopped".to_owned())
+            ("is from before the restore".to_owned(), "confirm-old-stopped".to_owned())
+        } else if let Some(later) = entry.earlier_of {
+            (format!("is an earlier process of node {later}"), format!("remove {node} --stopped"))
         } else {
-            ("was removed", format!("remove {node} --stopped"))
+            ("was removed".to_owned(), format!("remove {node} --stopped"))
         };
         format!(
             "warning: node {node} at {} {state}, and may still serve. Stop it, and run \

@@ -32,7 +32,7 @@ use crate::{
 };
 
 /// The start of each line about a removed node that no lease stops.
-pub(crate) const SERVING: &str = "may still serve";
+const SERVING: &str = "may still serve";
 
 /// The node chooses the default timeout by its profile's lease. This is that of the longest one.
 const DEFAULT_WAIT_MAX: Duration = Duration::from_secs(63);

@@ -101,6 +101,21 @@ pub(super) async fn root_link(
     Ok((!link.has_password).then(|| with_host_name(&link.url)))
 }
 
+/// Confirms the stops of the nodes that had this directory before it was moved or copied. If those
+/// still run, they are another cluster.
+pub(super) async fn confirm_earlier_processes(layout: &Layout) -> Result<(), DevError> {
+    const DOING: &str = "cannot record the directory's new place";
+    let mut client = ClusterClient::new(channel(layout).await?);
+    // The first node may learn of the others' moves only with the first confirmation.
+    loop {
+        let status = client.get_status(request(v1::GetStatusRequest {})).await;
+        let entries = status.map_err(refused(DOING))?.into_inner().may_still_serve;
+        let Some(entry) = entries.iter().find(|it| it.earlier_of.is_some()) else { return Ok(()) };
+        let message = v1::RemoveNodeRequest { node: entry.node, discard: false, stopped: true };
+        client.remove_node(request(message)).await.map_err(refused(DOING))?;
+    }
+}
+
 /// Until every node has what the first one has: the account's key works everywhere then.
 pub(super) async fn wait_for_everyone(layout: &Layout) -> Result<(), DevError> {
     const DOING: &str = "the nodes did not catch up";

@@ -260,6 +260,9 @@ async fn start(
     for child in children.iter_mut() {
         child.ready(READY_WITHIN).await?;
     }
+    if resumed {
+        cluster_calls::confirm_earlier_processes(layout).await?;
+    }
     let account = match layout.account()? {
         Some(account) => account,
         None => {

@@ -386,6 +386,12 @@ pub enum Refusal {
     /// This node takes no writes while it is being removed.
     #[error("this node is being removed from the cluster")]
     Leaving,
+    /// The process that this writer has succeeded may still write. It has this id.
+    #[error(
+        "this writer was moved or copied, and takes no writes while its earlier process may run: \
+         stop that one, and run `writ node remove {0} --stopped`"
+    )]
+    EarlierProcess(NodeId),
     /// This node was removed from the cluster.
     #[error("this node was removed from the cluster")]
     Removed,

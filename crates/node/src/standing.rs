@@ -133,6 +133,10 @@ impl Node {
         if self.is_leaving() {
             return Err(Refusal::Leaving);
         }
+        // Two processes would give their transactions the same sequence numbers.
+        if let Some(it) = self.control.may_still_serve().find(|it| it.earlier_of == Some(self.me)) {
+            return Err(Refusal::EarlierProcess(it.node));
+        }
         match (entry.state, entry.role) {
             (NodeState::Active, Role::Writer) => Ok(()),
             (NodeState::Active, Role::Replica) => {

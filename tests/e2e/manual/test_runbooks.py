@@ -77,7 +77,7 @@ def test_nodes_that_all_moved_meet_again(book, servers, writer):
     *writers, replica = new = [servers.add() for _ in old]
     for before, after in zip(old, new, strict=True):
         before.stop()
-        before.data_dir.rename(after.data_dir)
+        shutil.copytree(before.data_dir, after.data_dir)
     book.run("secret bootstrap")
     for node in new:
         role = AS_REPLICA if node is replica else {}

@@ -1,13 +1,16 @@
 """No copy of a data directory serves unknown to the waits, and a move or a reboot still works."""
 
 import itertools
+import os
 import re
 import shutil
 import signal
+import subprocess
 
 import pytest
+from botocore.exceptions import ClientError
 from support import nodes
-from support.cluster import START_SECONDS, answers_200, binary, eventually
+from support.cluster import START_SECONDS, answers_200, binary, dev_cluster, eventually
 from support.deployment import NODE_ENVIRONMENT
 from support.outage_site import Site
 from support.regions import REPLICA, regions
@@ -35,6 +38,20 @@ def copy_of(node):
 
 def is_refused(copy):
     return copy.process.wait(START_SECONDS) == 1 and IS_COPY in copy.log.read_text()
+
+
+def start_beside(site, number, directory, *flags):
+    """Starts a further node on a host, and returns its gRPC address once it is ready."""
+    host = site.host(number)
+    command = host.command(
+        binary(), "server", "--data-dir", directory, *flags,
+        "--listen-aws", f"{host.address}:7410", "--listen-grpc", f"{host.address}:7411",
+        "--listen-ops", "127.0.0.1:7412",
+    )  # fmt: skip
+    site.processes.append(nodes.start(command, directory.with_suffix(".log"), NODE_ENVIRONMENT))
+    ready = "http://127.0.0.1:7412/readyz"
+    eventually(lambda: host.call(lambda: answers_200(ready)), START_SECONDS, "the copy serves")
+    return f"{host.address}:7411"
 
 
 def reboot(node):
@@ -93,15 +110,7 @@ def test_a_wait_covers_the_original_after_a_copy_has_taken_over(tmp_path, is_sta
         shutil.copytree(site.data_dir(REPLICA), directory)
         original.send_signal(signal.SIGCONT)
         site.network.cut_off(REPLICA)
-        host = site.host(3)
-        command = host.command(
-            binary(), "server", "--role=replica", "--data-dir", directory, *flags,
-            "--listen-aws", f"{host.address}:7410", "--listen-grpc", f"{host.address}:7411",
-            "--listen-ops", "127.0.0.1:7412",
-        )  # fmt: skip
-        site.processes.append(nodes.start(command, tmp_path / "copy.log", NODE_ENVIRONMENT))
-        ready = "http://127.0.0.1:7412/readyz"
-        eventually(lambda: host.call(lambda: answers_200(ready)), START_SECONDS, "the copy serves")
+        start_beside(site, 3, directory, "--role=replica", *flags)
 
         done = site.writ(1, "user", "disable", "eve", f"--timeout={2 if is_static else 60}s")
         expected = (3, "allows") if is_static else (0, "refuses")
@@ -124,19 +133,79 @@ def test_a_copy_of_a_running_writer_is_refused(servers, count):
 
 
 @pytest.mark.parametrize("has_stopped", [True, False])
-def test_a_moved_writer_needs_a_confirmation_only_if_it_had_not_stopped(servers, has_stopped):
+def test_a_moved_writer_takes_no_writes_until_the_stop_of_its_original_is_confirmed(
+    servers, has_stopped
+):
     site = Site(servers, 3)
     first, old = site.writers[0], site.writers[2]
     old.stop() if has_stopped else old.kill()
     moved = copy_of(old).start().ready()
-    if not has_stopped:
-        done = servers.writ("user", "disable", "eve", "--timeout=1s")
-        assert done.returncode == 3 and "may still serve: node 5" in done.stdout
-        first.writ("node", "remove", "5", "--stopped")
-    assert " on every node" in moved.writ("user", "disable", "eve")
+    assert site.check(moved)["allowed"]
+    with pytest.raises(ClientError, match="writ node remove 5 --stopped"):
+        moved.iam().create_user(UserName="early")
+    done = servers.writ("user", "disable", "eve", "--timeout=1s", "--endpoint", first.grpc)
+    assert done.returncode == 3 and "may still serve: node 5" in done.stdout
+    assert "is an earlier process of node" in first.writ("status")
+    assert "node 5 at" in moved.writ("node", "confirm-old-stopped")
+    assert " on every node" in moved.writ("user", "disable", "app")
     assert members(first) == {1, 2, 3, 4}
     old.start().logs("a copy of this node's data directory has taken its place")
     assert "error" in site.check(old)
+
+
+@pytest.mark.expects_alarm("went back in time|as durable|lacks transactions|was refused")
+@pytest.mark.parametrize("replica_follows", [False, True])
+def test_the_writes_of_a_cut_off_original_are_not_lost_beside_its_copy(tmp_path, replica_follows):
+    with regions(tmp_path) as site:
+        original = site.processes[2]
+        original.send_signal(signal.SIGSTOP)
+        directory = shutil.copytree(site.data_dir(3), tmp_path / "copy")
+        site.cut_region() if replica_follows else site.network.cut_off(3)
+        original.send_signal(signal.SIGCONT)
+        address = start_beside(site, 2, directory, "--kek-file", site.kek)
+
+        def disable(number, endpoint, user):
+            return site.writ(
+                number, "user", "disable", user, "--timeout=1s", "--endpoint", endpoint
+            )
+
+        assert disable(3, site.grpc(3), "ada").returncode == 3
+        assert "takes no writes" in disable(2, address, "eve").stderr
+        site.network.heal()
+        eventually(lambda: "this node is fenced" in site.output(3), START_SECONDS, "the fence")
+        if replica_follows:
+            log = tmp_path / "copy.log"
+            eventually(lambda: "went back in time" in log.read_text(), START_SECONDS, "the proof")
+            listed = site.writ(1, "node", "remove", "3", "--endpoint", site.grpc(1))
+            assert "DisableUser" in listed.stdout + listed.stderr
+            return
+        original.kill()
+        original.wait()
+        assert "DisableUser" in site.expect_writ(1, "recover", site.data_dir(3))
+        site.expect_writ(1, "node", "confirm-old-stopped")
+        site.until_done(1, "user", "disable", "ada")
+        assert address in site.expect_writ(1, "status")
+
+
+def test_a_reboot_after_a_rename_is_no_move(servers):
+    writer = Site(servers, 1).writers[0]
+    writer.stop()
+    writer.data_dir = writer.data_dir.rename(servers.directory / "renamed")
+    reboot(writer.start().ready()).logs("recorded this node's new incarnation")
+    assert " on every node" in writer.ready().writ("user", "disable", "eve")
+
+
+def test_writ_dev_starts_from_a_copy_of_a_running_cluster(tmp_path):
+    with dev_cluster(tmp_path / "original") as cluster:
+        cluster.iam(1, prefix="~all").create_user(UserName="ada")
+        pids = [cluster.node(number).pid for number in cluster.numbers()]
+        for pid in pids:
+            os.kill(pid, signal.SIGSTOP)
+        subprocess.run(["cp", "-a", tmp_path / "original", tmp_path / "copy"], check=True)
+        for pid in pids:
+            os.kill(pid, signal.SIGCONT)
+    with dev_cluster(tmp_path / "copy") as cluster:
+        cluster.iam(2, prefix="~all").delete_user(UserName="ada")
 
 
 @pytest.mark.parametrize("flags", [[], ["--checks-static"]])

@@ -25,12 +25,14 @@ impl ControlState {
         self.node(node).map(|entry| entry.incarnation).unwrap_or_default()
     }
 
-    /// Returns the entry whose stop a process confirms when it stops serving as `node`.
+    /// Returns the entry whose stop a process confirms when it stops serving as `node`. A
+    /// superseded writer confirms none, because a replica may have writes that its successor lacks.
     pub fn entry_ended_by(&self, node: NodeId, incarnation: Incarnation) -> Option<NodeId> {
         if incarnation.is_superseded_by(self.incarnation_of(node)) {
             let is_it =
                 |it: &&RosterEntry| (it.earlier_of, it.incarnation) == (Some(node), incarnation);
-            return self.departing().find(is_it).map(|entry| entry.node);
+            let is_replica = self.node(node).is_none_or(|entry| entry.role == Role::Replica);
+            return self.departing().find(is_it).filter(|_| is_replica).map(|entry| entry.node);
         }
         self.awaits_stop_of(node).then_some(node)
     }
@@ -113,6 +115,8 @@ mod tests {
         let serving: Vec<_> = state.may_still_serve().map(|it| (it.node, it.earlier_of)).collect();
         assert_eq!(serving, [(NodeId(2), Some(NodeId(1)))]);
         assert_eq!(ControlState::decode(&state.encode()).as_ref(), Ok(&state));
+        assert_eq!(state.entry_ended_by(NodeId(1), FIRST), None, "it is a writer");
+        state.change(NodeId(1), |entry| entry.role = Role::Replica).unwrap();
         assert_eq!(state.entry_ended_by(NodeId(1), FIRST.successor(2 << 32)), None);
         assert_eq!(state.entry_ended_by(NodeId(1), FIRST), Some(NodeId(2)));
     }

@@ -100,7 +100,8 @@ pub async fn run(
     }
     // A cluster that went back in time may have given the node's id to another member.
     let fork = data_dir::removed::fork(data_dir);
-    if !removed.contains(&home.node) && fork.is_none() {
+    let is_fenced = data_dir.join(data_dir::FENCE_FILE).exists();
+    if !removed.contains(&home.node) && fork.is_none() && !is_fenced {
         return Err(RecoverError::Member(home.node));
     }
     let mut known = VersionVector::new();

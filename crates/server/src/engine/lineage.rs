@@ -28,8 +28,6 @@ enum Origin {
     #[default]
     Untracked,
     InPlace,
-    /// A writer stopped cleanly before its directory was moved.
-    Stopped,
     Copied,
 }
 
@@ -66,8 +64,8 @@ impl Lineage {
             None => Some(Origin::Untracked),
             Some(Change::None) => None,
             Some(Change::InPlace) => Some(Origin::InPlace),
-            Some(Change::Elsewhere) if next.has_stopped => Some(Origin::Stopped),
-            Some(Change::Elsewhere) => Some(Origin::Copied),
+            Some(Change::OtherContainer) if next.has_stopped => Some(Origin::InPlace),
+            Some(Change::OtherContainer | Change::Elsewhere) => Some(Origin::Copied),
         };
         if let Some(origin) = origin {
             next.earlier.push(next.incarnation);
@@ -81,10 +79,7 @@ impl Lineage {
             data_dir::remember_newcomer(directory)?;
             local.is_newcomer = true;
         }
-        if saved.is_none() || origin.is_some() {
-            next.place = place;
-        }
-        next.has_stopped = false;
+        (next.place, next.has_stopped) = (place, false);
         if saved.as_ref() != Some(&next) {
             next.save(directory)?;
         }
@@ -108,7 +103,7 @@ impl Lineage {
     pub(crate) fn take_over(&self, node: u32) -> v1::TakeOver {
         let predecessor = match self.origin {
             Origin::Untracked => Predecessor::Ended,
-            Origin::InPlace | Origin::Stopped => Predecessor::ProbablyEnded,
+            Origin::InPlace => Predecessor::ProbablyEnded,
             Origin::Copied => Predecessor::Unspecified,
         };
         let (incarnation, earlier) = (self.incarnation, self.earlier.clone());

@@ -119,6 +119,7 @@ impl Error {
             Refusal::Identity(error) => return aws_api::error_of(error).into(),
             Refusal::NotReady
             | Refusal::Leaving
+            | Refusal::EarlierProcess(_)
             | Refusal::Removed
             | Refusal::CutOff
             | Refusal::BelowFloor(_)

@@ -331,6 +331,7 @@ fn may_still_serve(node: &Node, missing: &[v1::NodeWait]) -> Vec<v1::NodeWait> {
     let why = |entry: &RosterEntry| match (entry.role, node.control().lease(entry.node).promised_ms)
     {
         _ if entry.predates_restore() => "it is from before the restore, and may not have stopped",
+        _ if entry.earlier_of.is_some() => "it is from before a move, and may not have stopped",
         (Role::Writer, _) => "this writer was removed, and has not confirmed its stop",
         (Role::Replica, 0) => "it was removed without a lease, and has not confirmed its stop",
         (Role::Replica, _) => "it was removed, and may renew its lease at a removed writer",

@@ -85,8 +85,9 @@ fn writes(survey: &Survey) -> Vec<Finding> {
 fn removed(survey: &Survey) -> Vec<Finding> {
     let mut check = Check::new("removed");
     for entry in survey.newest_view().iter().flat_map(|view| &view.may_still_serve) {
-        let detail =
-            format!("removed, but it may still allow revoked access at {}", entry.grpc_address);
+        let earlier = entry.earlier_of.map(|later| format!("an earlier process of node {later}"));
+        let (state, address) = (earlier.as_deref().unwrap_or("removed"), &entry.grpc_address);
+        let detail = format!("{state}, but it may still allow revoked access at {address}");
         let action = "stop the node, then run `writ node remove ID --stopped`";
         check.add(Level::Problem, Some(entry.node), detail, action);
     }

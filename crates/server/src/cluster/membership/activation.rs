@@ -130,6 +130,7 @@ pub async fn announce(
         let moved = {
             let rules = state.borrow_and_update();
             let own = rules.0.node(NodeId(cluster.local.node));
+            let own = own.filter(|own| !cluster.lineage.own().is_superseded_by(own.incarnation));
             own.filter(|own| own.state != NodeState::Removed).is_some_and(|own| {
                 own.grpc_address != grpc_address
                     || own.aws_address != aws_address

@@ -15,7 +15,7 @@ use node::{Fence, Input, Node};
 use rpc::v1::peer_client::PeerClient;
 use tokio::time::{Instant, MissedTickBehavior, interval, timeout};
 use tonic::{Status, transport::Channel};
-use wire::v1::StandingRequest;
+use wire::v1::{NodeFault, StandingRequest};
 
 use super::MembershipError;
 use crate::{
@@ -133,6 +133,18 @@ pub async fn remember(
     }
     stop.stopped().await;
     Ok(())
+}
+
+/// Names a fence that the membership does not show.
+pub(crate) fn faults(cluster: &Cluster) -> Vec<NodeFault> {
+    let fence = cluster.core.fences().borrow().filter(|fence| *fence != Fence::Removed);
+    let fault = |fence| NodeFault {
+        check: "members".to_owned(),
+        text: format!("it has stopped serving: {fence}"),
+        remedy: "stop it, and keep its data directory until you have recovered its writes".into(),
+        is_warning: false,
+    };
+    fence.map(fault).into_iter().collect()
 }
 
 /// Waits for a fence. Returns `None` if the node stops without one.

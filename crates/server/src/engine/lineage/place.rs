@@ -31,6 +31,8 @@ pub(super) enum Change {
     /// The machine has rebooted, or the directory was put back from a copy. A clone of a whole
     /// container can look the same.
     InPlace,
+    /// A container with another host name has the same volume, or a snapshot of it.
+    OtherContainer,
     /// The directory was moved or copied.
     Elsewhere,
 }
@@ -66,6 +68,8 @@ impl Place {
             Change::None
         } else if same_machine && self.path == before.path && !is_beside {
             Change::InPlace
+        } else if self.hardware.is_empty() && same_inode && self.path == before.path {
+            Change::OtherContainer
         } else {
             Change::Elsewhere
         }
@@ -90,7 +94,7 @@ mod tests {
             (|it| (it.inode, it.network_namespace) = ("2".into(), "2".into()), Change::Elsewhere),
             (
                 |it| *it = Place { boot: "2".into(), host: "pod".into(), ..Place::default() },
-                Change::Elsewhere,
+                Change::OtherContainer,
             ),
         ];
         for (change, expected) in changes {

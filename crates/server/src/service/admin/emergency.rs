@@ -31,7 +31,8 @@ pub(crate) async fn serve_stale(
         let (cluster, core) = (&call.guard.cluster, &call.guard.cluster.core);
         if duration_ms > 0 && !core.peek(Node::serves)? {
             return Err(Error::precondition(
-                "this node has no usable state: it is joining, under repair, outdated or removed",
+                "this node has no usable state: it is joining, moved, under repair, outdated or \
+                 removed",
             ));
         }
         let until = emergency::set(cluster, duration_ms).await.map_err(Error::unavailable)?;
