@@ -1,6 +1,6 @@
 """One account holds calls of every kind open, or reads long replies slowly. Another is served.
 
-By default, all short calls share one wave of connections. `WRIT_GREEDY=all` gives each its own.
+All short calls share one wave of connections. `tests/soak greedy` gives each its own.
 """
 
 import base64
@@ -8,7 +8,6 @@ import contextlib
 import http.client
 import itertools
 import json
-import os
 import re
 import resource
 import select
@@ -140,8 +139,11 @@ def wave(site, wholes):
     with contextlib.ExitStack() as stack:
         wholes = itertools.islice(itertools.cycle(wholes), CONNECTIONS)
         yield [stack.enter_context(send(site, whole)) for whole in wholes]
-    open_now = 'writ_http_connections{listener="aws"}'
-    eventually(lambda: site.cluster.metric(1, open_now) < 10, START_SECONDS, "closed connections")
+    eventually(lambda: open_now(site) < 10, START_SECONDS, "closed connections")
+
+
+def open_now(site):
+    return site.cluster.metric(1, 'writ_http_connections{listener="aws"}')
 
 
 def await_replies(connections):
@@ -220,13 +222,18 @@ def unread_over_grpc(site, row):
         yield
 
 
-def test_calls_of_every_kind_that_wait_for_a_token_take_only_their_share(site):
+@pytest.mark.parametrize(
+    "is_each_alone", [False, pytest.param(True, marks=pytest.mark.soak("WRIT_GREEDY"))]
+)
+def test_calls_of_every_kind_that_wait_for_a_token_take_only_their_share(site, is_each_alone):
     cut(site.cluster, 2)
-    token = token_of(site.cluster.iam(2).create_user(UserName="unseen"))
+    token = token_of(site.cluster.iam(2).create_user(UserName=f"unseen-{is_each_alone}"))
     names = [*ROWS, *ACTIONS]
-    for group in [[name] for name in names] if os.getenv("WRIT_GREEDY") == "all" else [names]:
+    for group in [[name] for name in names] if is_each_alone else [names]:
         with wave(site, [request(site, name, token) for name in group]) as connections:
+            eventually(lambda: open_now(site) >= CONNECTIONS, START_SECONDS, "a full listener")
             assert_other_is_served(site, group)
-            await_replies(connections)
+            if not is_each_alone:
+                await_replies(connections)
     print(f"{len(names)} calls: {memory(site, 'VmHWM') >> 20} MiB at most")
     heal(site.cluster)
