@@ -196,6 +196,7 @@ def test_a_reboot_after_a_rename_is_no_move(servers):
 
 
 def test_writ_dev_starts_from_a_copy_of_a_running_cluster(tmp_path):
+    (tmp_path / "original").mkdir()
     with dev_cluster(tmp_path / "original") as cluster:
         cluster.iam(1, prefix="~all").create_user(UserName="ada")
         pids = [cluster.node(number).pid for number in cluster.numbers()]
