@@ -62,7 +62,7 @@ impl<P> Replication<P> {
         Some(self.monotonic_ms.saturating_sub(*self.probes.last_ms.get(&node)?))
     }
 
-    /// Returns the least silence of `node` among the active writers, if each has the token's writes.
+    /// Returns the least silence of `node` among the active writers, if each has the token.
     pub(crate) fn least_silence_ms(&self, node: NodeId, token: &VersionVector) -> Option<u64> {
         let silence_at = |writer: NodeId| {
             if writer == self.me {

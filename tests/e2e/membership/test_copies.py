@@ -205,6 +205,7 @@ def test_writ_dev_starts_from_a_copy_of_a_running_cluster(tmp_path):
         subprocess.run(["cp", "-a", tmp_path / "original", tmp_path / "copy"], check=True)
         for pid in pids:
             os.kill(pid, signal.SIGCONT)
+    (tmp_path / "copy/dev.json").unlink()
     with dev_cluster(tmp_path / "copy") as cluster:
         cluster.iam(2, prefix="~all").delete_user(UserName="ada")
 
