@@ -28,7 +28,7 @@ use crate::{
     Environment, Exit, Output, arguments, duration,
     exit::{Error, cause, is_unavailable, none_answered},
     options::Format,
-    session::{CALL_WITHIN, Connection, Prefer, Session},
+    session::{CALL_WITHIN, Connection, Prefer, Session, unthrottled},
 };
 
 /// The start of each line about a removed node that no lease stops.
@@ -268,15 +268,18 @@ async fn follow(
     message: &WaitRequest,
     mut show: impl FnMut(&str) -> Result<(), Error>,
 ) -> Result<WaitOutcome, Error> {
-    let mut client = PropagationClient::new(connection);
-    let mut request = tonic::Request::new(message.clone());
-    // The node ends the wait itself; this ends it if the node does not.
     let asked = Duration::from_millis(u64::from(message.timeout_ms));
-    request.set_timeout(asked + CALL_WITHIN);
+    // The change that precedes a wait may have used up the caller's rate limit.
+    let mut stream = unthrottled(|| {
+        let mut client = PropagationClient::new(connection.clone());
+        let mut request = tonic::Request::new(message.clone());
+        request.set_timeout(asked + CALL_WITHIN);
+        async move { client.wait_for_propagation(request).await }
+    })
+    .await?;
+    // The node ends the wait itself; this ends it if the node does not.
     let within = if asked.is_zero() { DEFAULT_WAIT_MAX } else { asked } + CALL_WITHIN;
     let deadline = tokio::time::Instant::now() + within;
-    let stream = client.wait_for_propagation(request).await.map_err(Error::Refused)?;
-    let mut stream = stream.into_inner();
     let mut shown = Vec::new();
     loop {
         // The request's timeout covers only the start of the reply.

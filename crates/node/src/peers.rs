@@ -15,9 +15,10 @@ impl Node {
         received: Received,
     ) -> Vec<Effect> {
         let mut out = received.position.map_or_default(|it| self.take_position(peer, *it));
+        let is_proven_behind = self.lacks_proven_writes() && !self.is_writer(peer);
         let effects = match received.frame {
             // Such a writer must not tell the replica that the replica is the one to stop.
-            _ if self.fence == Some(Fence::RolledBack) => {
+            _ if self.fence == Some(Fence::RolledBack) || is_proven_behind => {
                 self.replication.hang_up(now.ms(), peer, "this writer went back in time")
             }
             Ok(Some(frame)) => {

@@ -154,7 +154,7 @@ def test_a_second_replica_with_one_private_address_does_not_end_the_first(server
     twins[2].start(private).ready()
 
     token = token_of(writer.iam().create_user(UserName="ada"))
-    done = servers.writ("wait", "--token", token, "--timeout=1s")
+    done = servers.writ("wait", "--token", token, "--stage=durable", "--timeout=1s")
     assert done.returncode == 3 and "node 2: " in done.stdout
 
 

@@ -95,6 +95,8 @@ def test_a_replica_keeps_writes_whose_dots_the_cluster_has_reused(servers, pair,
     eventually(lambda: not copies(replica), START_SECONDS, "the deletion")
     writer.iam("~all/").create_user(UserName="lost")
     replica.stop()
+    # With this proof, the writer would stop.
+    (replica.data_dir / "positions.pb").unlink(missing_ok=True)
     go_back()
     for number in range(10):
         if evidence == "values":

@@ -194,9 +194,12 @@ def test_doctor_says_that_the_writers_lost_writes_that_a_replica_has(servers):
     replica = join(writer, "replica")
     copy_volumes(writer)
     writer.iam("~all/").create_user(UserName="lost")
+    replica.kill()
+    # With this proof, the writer would stop.
+    (replica.data_dir / "positions.pb").unlink(missing_ok=True)
     roll_back(writer)
     writer.start().ready()
-    assert replica.process.wait(START_SECONDS) != 0
+    assert replica.start().process.wait(START_SECONDS) != 0
     done = servers.writ("doctor")
     assert done.returncode == 1 and "lost writes" in done.stdout, done.stdout
     assert "writ recover" in done.stdout and "start the node" not in done.stdout

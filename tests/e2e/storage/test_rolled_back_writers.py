@@ -63,6 +63,7 @@ class Revoked:
     def roll_back(self, writers):
         for writer in writers:
             writer.kill()
+        for writer in writers:
             shutil.rmtree(writer.data_dir)
             shutil.copytree(f"{writer.data_dir}-copy", writer.data_dir)
         for writer in writers:
