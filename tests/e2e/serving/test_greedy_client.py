@@ -146,11 +146,13 @@ def open_now(site):
     return site.cluster.metric(1, 'writ_http_connections{listener="aws"}')
 
 
-def await_replies(connections):
+def await_replies(connections, unless=lambda: False):
     replies = select.poll()
     for connection in connections:
         replies.register(connection, select.POLLIN)
-    eventually(lambda: len(replies.poll(0)) == len(connections), START_SECONDS, "every reply")
+    eventually(
+        lambda: unless() or len(replies.poll(0)) == len(connections), START_SECONDS, "every reply"
+    )
 
 
 def test_pages_end_at_a_size(site):
@@ -231,7 +233,7 @@ def test_calls_of_every_kind_that_wait_for_a_token_take_only_their_share(site, i
     names = [*ROWS, *ACTIONS]
     for group in [[name] for name in names] if is_each_alone else [names]:
         with wave(site, [request(site, name, token) for name in group]) as connections:
-            eventually(lambda: open_now(site) >= CONNECTIONS, START_SECONDS, "a full listener")
+            await_replies(connections, unless=lambda: open_now(site) >= CONNECTIONS)
             assert_other_is_served(site, group)
             if not is_each_alone:
                 await_replies(connections)
