@@ -83,9 +83,13 @@ async fn ask(cluster: &Cluster, own: &str, address: &str) -> Option<Vec<String>>
     Some(writers)
 }
 
-/// Records a node's address, if the node is another writer.
+/// Records a node's address, if the node is another writer. A superseded process has the same
+/// certificate, so its address is ignored.
 pub(crate) fn record(cluster: &Cluster, node: NodeId, address: &str) {
-    if let Some(entry) = cluster.rules().0.node(node)
+    let rules = cluster.rules();
+    let mut earlier = rules.0.roster().values().filter(|it| it.earlier_of == Some(node));
+    if let Some(entry) = rules.0.node(node)
+        && !earlier.any(|it| it.grpc_address == address && rules.0.awaits_stop_of(it.node))
         && entry.role == Role::Writer
         && node.0 != cluster.local.node
         && (1..=ADDRESS_BYTES_MAX).contains(&address.len())
