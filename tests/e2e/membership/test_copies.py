@@ -1,6 +1,7 @@
 """No copy of a data directory serves unknown to the waits, and a move or a reboot still works."""
 
 import itertools
+import json
 import os
 import re
 import shutil
@@ -176,6 +177,13 @@ def test_the_writes_of_a_cut_off_original_are_not_lost_beside_its_copy(tmp_path,
         if replica_follows:
             log = tmp_path / "copy.log"
             eventually(lambda: "went back in time" in log.read_text(), START_SECONDS, "the proof")
+
+            def has_heard_replica():
+                shown = site.expect_writ(1, "status", "-o=json", "--endpoint", site.grpc(1))
+                seqs = {it["node"]: it["durable"].get("3", 0) for it in json.loads(shown)["nodes"]}
+                return seqs[REPLICA] > seqs[1]
+
+            eventually(has_heard_replica, START_SECONDS, "the replica's report")
             listed = site.writ(1, "node", "remove", "3", "--endpoint", site.grpc(1))
             assert "DisableUser" in listed.stdout + listed.stderr
             return

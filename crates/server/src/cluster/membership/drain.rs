@@ -121,6 +121,11 @@ pub async fn leave(
     cluster: &Cluster,
     epoch: u64,
 ) -> Result<Result<VersionVector, String>, Stopping> {
+    // This process may lack writes that the node has acknowledged, and a replica may have them.
+    let fence = cluster.core.peek(Node::fenced)?;
+    if let Some(fence @ (node::Fence::RolledBack | node::Fence::Superseded)) = fence {
+        return Ok(Err(fence.to_string()));
+    }
     // What it promises for a roster that never comes, nothing would free it of.
     if cluster.core.peek(|node| node.control().epoch())?.saturating_add(AHEAD_MAX) < epoch {
         return Ok(Err(format!("invalid membership epoch {epoch}")));
